@@ -365,6 +365,23 @@ _PARTS: Mapping[type, Mapping[str, type]] = {
 """The documents that a document has in it, by field."""
 
 
+_SCALARS: Mapping[str, tuple[type, ...]] = {"str": (str,), "bool": (bool,), "int": (int,), "float": (int, float)}
+
+
+def _fits(value: object, declared: str) -> bool:
+    """Whether JSON's value is of a field's type, by the annotation's text: `hamgr status` does not import typing."""
+    if declared in _SCALARS:
+        return declared == "bool" if isinstance(value, bool) else isinstance(value, _SCALARS[declared])
+    if declared.endswith(" | None"):
+        return value is None or _fits(value, declared.removesuffix(" | None"))
+    if declared.startswith("tuple["):
+        inner = declared.removeprefix("tuple[").removesuffix(", ...]")
+        return isinstance(value, list) and all(_fits(entry, inner) for entry in value)
+    if declared == "Mapping[str, str]":
+        return isinstance(value, dict) and all(isinstance(entry, str) for entry in value.values())
+    return isinstance(value, dict)  # a document of its own
+
+
 def _decode(cls: type[T], raw: object) -> T:
     if not isinstance(raw, dict):
         raise ValueError(f"the status document has {raw!r} where a {cls.__name__} belongs")  # noqa: TRY004
@@ -374,6 +391,8 @@ def _decode(cls: type[T], raw: object) -> T:
         if name not in raw:
             continue
         value, nested = raw[name], parts.get(name)
+        if not _fits(value, cls.__annotations__[name]):
+            raise ValueError(f"the status document's {cls.__name__} cannot have {repr(value)[:60]} as its {name}")
         if isinstance(value, list):
             known[name] = tuple([_decode(nested, entry) if nested else entry for entry in value])
         elif nested is not None and isinstance(value, Mapping):

@@ -6,6 +6,7 @@ import secrets
 import socket
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from errno import EADDRNOTAVAIL
 from ipaddress import ip_address
 
@@ -25,6 +26,7 @@ from hamgr.store.store import Store
 
 PORT = 9434
 KEY = "heartbeat-key"
+_LEAST_KEY_BYTES = 16  # a shorter one can be guessed
 _LOOK_AGAIN_S = 60.0
 _LOOK_AT_KEY_S = 5.0
 
@@ -137,8 +139,10 @@ def _shared_key(store: Store) -> bytes:
     """The key that all hamgrds of the cluster sign with; whoever finds none makes it. Raises StoreError."""
     while True:
         entry = store.get(KEY)
-        try:
-            return bytes.fromhex(entry.value["key"])  # type: ignore[union-attr]
-        except (TypeError, KeyError, AttributeError, ValueError):
-            was = 0 if entry is None else entry.mod_revision
-            store.transact(compares={KEY: was}, puts={KEY: {"key": secrets.token_hex(32)}})
+        if entry is not None:
+            with suppress(TypeError, KeyError, ValueError):
+                if len(key := bytes.fromhex(entry.value["key"])) >= _LEAST_KEY_BYTES:
+                    return key
+            log.warning("heartbeat_key_unusable", instead="a new one is made")
+        was = 0 if entry is None else entry.mod_revision
+        store.transact(compares={KEY: was}, puts={KEY: {"key": secrets.token_hex(32)}})

@@ -43,7 +43,8 @@ def _uid_in(store: Store) -> str:
     """Empty when the key is absent or says nothing."""
     entry = store.get(KUBERNETES)
     said: Any = entry.value if entry is not None else None
-    return str(said.get("uid") or "") if isinstance(said, dict) else ""
+    uid = said.get("uid") if isinstance(said, dict) else None
+    return uid if isinstance(uid, str) else ""
 
 
 def _write(store: Store, uid: str, node: str) -> str:

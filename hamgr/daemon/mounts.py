@@ -261,7 +261,7 @@ class MountReporter:
         with self._lock:
             asked, self._other_questions = self._other_questions, []
         for identity, question, lease in asked:
-            (name,) = question.keys() & self._others.keys()
+            name = min(question.keys() & self._others.keys())  # there is one answer, however much is asked
             try:
                 answer = self._others[name](question[name])
                 self._store.transact(puts={ANSWERS + identity: Leased(answer, lease)})

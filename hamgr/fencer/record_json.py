@@ -36,6 +36,8 @@ def read_record(value: Any) -> FenceRecord:
         raise ValueError(f"not a fence record: {error}") from None
     if not 0 <= record.level_index < len(record.levels):
         raise ValueError("it names no level")
+    if not all(0 <= at < 1e11 for at in (record.started_at, record.ended_at, *(step.at for step in record.steps))):
+        raise ValueError("one of its times is no date")
     for level in record.levels:
         if level.level not in LEVELS:
             raise ValueError(f"there is no fencing level {level.level!r}")

@@ -16,6 +16,7 @@ LOG_SINCE = "log-since"
 """The question, with seconds since the epoch."""
 MOST_BYTES = 1 << 20
 """Of an answer in etcd, whose own limit is 1.5 MiB."""
+_NO_DATE = 1e11  # seconds since the epoch
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +47,7 @@ def unpack(value: Json) -> RecentLog | None:
     """Read `pack`'s answer; None when it is none."""
     try:
         text = zlib.decompress(base64.b64decode(value["log"])).decode()
-        return RecentLog(float(value["since"]), tuple(text.split("\n")) if text else ())
+        since = float(value["since"])
+        return RecentLog(since, tuple(text.split("\n")) if text else ()) if 0 <= since < _NO_DATE else None
     except (TypeError, KeyError, ValueError, zlib.error):
         return None

@@ -158,7 +158,8 @@ class Requests:
                 return message.get("body")
             if message.get("state") == "refused":
                 code = message.get("exit_code")
-                raise RequestRefused(str(message.get("message")), code if isinstance(code, int) else Exit.ERROR)
+                code = code if isinstance(code, int) and 0 < code < 256 else Exit.ERROR
+                raise RequestRefused(str(message.get("message")), code)
             if message.get("state") == "another leader" and taken_by:
                 raise LeaderGone(f"{taken_by} had taken the request ({ticket.kind}) and leads no more")
             if message.get("state") == "progress":

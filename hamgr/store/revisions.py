@@ -73,4 +73,4 @@ def owner(store: Store) -> str:
 def _read(value: Mapping[str, object], mod_revision: int = 0) -> Revision:
     number = value.get("revision")
     text, by, at, file = (str(value.get(key, "")) for key in ("text", "applied_by", "applied_at", "file"))
-    return Revision(number if isinstance(number, int) else 0, text, by, at, file, mod_revision)
+    return Revision(number if type(number) is int else 0, text, by, at, file, mod_revision)

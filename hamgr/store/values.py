@@ -80,7 +80,8 @@ def decode(raw: bytes) -> Json:
     That is: no NaN and no Infinity, numbers of 64 bits, no half of a surrogate pair, and not deeper than MAX_DEPTH.
     """
     try:
-        value = json.loads(raw, parse_constant=_no_constant, parse_int=_bounded_int, parse_float=_finite_float)
+        text = raw.decode("utf-8-sig")  # given bytes, json lets halves of surrogate pairs pass
+        value = json.loads(text, parse_constant=_no_constant, parse_int=_bounded_int, parse_float=_finite_float)
         if raw.count(b"{") + raw.count(b"[") > MAX_DEPTH:
             _check_depth(value)
         if b"\\u" in raw:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from operator import is_
-from typing import Any
+from typing import Any, TypeGuard
 
 import structlog
 
@@ -127,11 +127,11 @@ class ClusterState:
                 elif key == OVERRIDES:
                     self._overrides = Overrides.from_json(value)
                 elif key == NODE_RULES:
-                    self._rules = tuple(NodeRule.from_json(entry) for entry in value)
+                    self._rules = tuple(NodeRule.from_json(entry) for entry in _expect(value, list))
                 elif key == BARS:
-                    self._bars = {str(rsc): dict(nodes) for rsc, nodes in value.items()}
+                    self._bars = {rsc: _texts(nodes) for rsc, nodes in _expect(value, dict).items()}
                 elif key == CONFIG_OWNER:
-                    self._config_owner = str(value)
+                    self._config_owner = _expect(value, str)
                 elif key == HOMES:
                     self._homes = homes.from_json(value)
                 elif key.startswith(NODES):
@@ -143,16 +143,16 @@ class ClusterState:
                 self.unusable[key] = str(error)
 
     def _load_meta(self, call_id: object, transition: object) -> None:
-        if not (isinstance(call_id, int) and isinstance(transition, int) and min(call_id, transition) >= 0):
+        if not (_is_counter(call_id) and _is_counter(transition)):
             raise ValueError("call_id and transition are no counters")
         self._call_id, self._transition = call_id, transition
 
     def _load_node(self, node: str, value: Mapping[str, Any]) -> None:
         cluster_state = checked(history.from_json({**value, "name": node}))
         membership, fence = MembershipState(value.get("standing", MembershipState.UNSEEN)), value.get("fence")
-        configured = dict(value.get("configured") or {})
-        if not (fence is None or isinstance(fence, str)) or not all(isinstance(v, str) for v in configured.values()):
-            raise ValueError("its fence or its configured attributes are no text")
+        configured = _texts(value.get("configured") or {})
+        if not (fence is None or isinstance(fence, str)):
+            raise ValueError("its fence is no text")
         self._standing[node], self._settled_fence[node], self._configured[node] = membership, fence, configured
         self._unfenced[node] = str(value.get("unfenced", ""))
         self._states[node] = replace(cluster_state, name=node, resources=self.state(node).resources)
@@ -373,6 +373,24 @@ def recorded(snapshot: Snapshot) -> ClusterState:
     state = ClusterState(_NoJournal())
     state.load(snapshot)
     return state
+
+
+def _expect(value: Json, kind: type) -> Json:
+    """The same value. Raises ValueError when it is of another kind."""
+    if type(value) is not kind:
+        wanted = "text" if kind is str else "a list" if kind is list else "a mapping"
+        raise ValueError(f"it has {repr(value)[:60]} where {wanted} belongs")
+    return value
+
+
+def _texts(value: Json) -> dict[str, str]:
+    """A mapping of names to texts. Raises ValueError."""
+    return {name: _expect(text, str) for name, text in _expect(value, dict).items()}
+
+
+def _is_counter(value: object) -> TypeGuard[int]:
+    """With room to count on: numbers of more than 64 bits are not read back."""
+    return type(value) is int and 0 <= value < 2**62
 
 
 def _history_key(node: str, resource: str) -> str:

@@ -151,7 +151,7 @@ class Reporter:
             updated_at=_text(self._now()),
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
-            revision=number if isinstance(number := self._applied.get("revision"), int) else 0,
+            revision=number if type(number := self._applied.get("revision")) is int else 0,
             fencing=tuple(as_status(record) for record in self._fences.records[:_FENCES_SHOWN]),
             transition=self._transition(),
         )
@@ -506,7 +506,7 @@ def _tickets(cib: Cib) -> tuple[TicketStatus, ...]:
 
 
 def _text(at: float) -> str:
-    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if at else ""
+    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if 0 < at < 1e11 else ""
 
 
 def _note(rsc: Resource, warm: tuple[str, ...], parking: tuple[str, ...]) -> str:

@@ -1,27 +1,27 @@
 """Whatever bytes stand below hamgr's prefix, the readers refuse them by name or give values of the declared types.
 
-HAMGR_FUZZ=20000 (or `make fuzz N=20000`) tries that many.
+HAMGR_FUZZ=20000 (or `make fuzz N=20000`) tries that many for each key.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from types import MappingProxyType, SimpleNamespace
-from typing import Any
+from collections.abc import Iterator
 
-from fixtures.leader_world import World
-from hypothesis import HealthCheck, given, settings
+import pytest
+from fixtures.key_readers import KEYS, ModelStore, take_over
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from hamgr.api.events import Event
-from hamgr.cib.typed import checked
-from hamgr.fencer.history import records_of
-from hamgr.store.membership import Promise, members_of
-from hamgr.store.values import Entry, Snapshot, encode, entry_of
+from hamgr.cib.model import Cib
+from hamgr.controller.state.cluster_state import recorded
+from hamgr.controller.status.report import _failed_actions
+from hamgr.store.values import Json, encode
+from tests.unit.docs.test_etcd_keys import documented
 
 TRIES = settings(
-    max_examples=int(os.environ.get("HAMGR_FUZZ", "60")),
+    max_examples=int(os.environ.get("HAMGR_FUZZ", "10")),
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
 )
@@ -66,57 +66,74 @@ NAMES = st.sampled_from(
         "name",
         "since",
         "pid",
+        "log-since",
     ]
 )
-JSON = st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(NAMES, inner, max_size=6))
+JSON = st.recursive(
+    SCALARS, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(NAMES, inner, max_size=6), max_leaves=12
+)
 BYTES = JSON.map(lambda value: json.dumps(value).encode()) | st.binary(max_size=40)
-KEYS = st.sampled_from(
-    [
-        "state/nodes/n1",
-        "state/history/n1/db",
-        "state/meta",
-        "state/overrides",
-        "state/x",
-        "members/n1",
-        "promises/n1",
-        "fences/1",
-    ]
-)
+STATE_KEYS = st.sampled_from([*(key.name for key in KEYS.values() if key.name.startswith("state/")), "state/x"])
+ODD = (None, True, 0, 2**63 - 1, 1e300, "", [[1, "x"], ["n1", "y"]], {"log-since": 1, "other": 1})
 
 
-def entry(raw: bytes, lease: int = 7) -> Entry:
-    return entry_of(SimpleNamespace(value=raw, mod_revision=1, create_revision=1, lease=lease))
+def spoilt(sound: Json, odd: Json) -> Iterator[Json]:
+    """The value with `odd` in each of its places in turn: what is all chance seldom passes a reader's first check."""
+    yield odd
+    if isinstance(sound, dict):
+        for name, inner in sound.items():
+            yield from ({**sound, name: one} for one in spoilt(inner, odd))
+    elif isinstance(sound, list | tuple):
+        for at, inner in enumerate(sound):
+            yield from ([*sound[:at], one, *sound[at + 1 :]] for one in spoilt(inner, odd))
+
+
+def read(kind: str, raw: bytes) -> None:
+    try:
+        KEYS[kind].read(ModelStore({KEYS[kind].name: raw}))
+    except Exception as error:
+        error.add_note(f"{KEYS[kind].name} was {raw!r}")
+        raise
+
+
+def test_every_documented_key_is_fuzzed() -> None:
+    assert set(KEYS) == documented()
 
 
 @TRIES
 @given(BYTES)
+@example(b'"\xed\xa0\x80"')  # half of a surrogate pair, not escaped
 def test_what_is_read_can_be_written_again(raw: bytes) -> None:
-    found = entry(raw)
+    found = ModelStore({"key": raw}).entries["key"]
     assert found.malformed or json.loads(encode(found.value)) == found.value
 
 
+@pytest.mark.parametrize("kind", KEYS)
+def test_a_reader_bears_odd_values_in_every_place(kind: str) -> None:
+    values = [value for odd in ODD for value in spoilt(KEYS[kind].sound, odd)]
+    # These have many places, and a leader takes over for each: all of them are for `make fuzz`.
+    sampled = kind in ("state/nodes/", "state/history/") and "HAMGR_FUZZ" not in os.environ
+    for value in values[:: 7 if sampled else 1]:
+        read(kind, encode(value))
+
+
+def test_a_failure_at_a_time_that_is_no_date_is_shown_without_one() -> None:
+    key = KEYS["state/history/"]
+    failure = {**key.sound["ops"][0], "id": "db_last_failure_0", "rc": 1, "last_rc_change": 2**62}
+    state = recorded(ModelStore({key.name: encode({**key.sound, "ops": [failure]})}).read())
+    assert [failed.at for failed in _failed_actions(Cib(node_states=(state.state("n1"),)))] == [""]
+
+
+@pytest.mark.parametrize("kind", KEYS)
 @TRIES
-@given(st.dictionaries(KEYS, BYTES, max_size=5))
+@given(raw=BYTES, odd=SCALARS | JSON, place=st.integers(0, 255))
+def test_a_reader_bears_whatever_is_there(kind: str, raw: bytes, odd: Json, place: int) -> None:
+    read(kind, raw)
+    values = list(spoilt(KEYS[kind].sound, odd))
+    read(kind, json.dumps(values[place % len(values)]).encode())
+
+
+@TRIES
+@given(st.dictionaries(STATE_KEYS, BYTES, max_size=5))
 def test_a_leader_takes_over_whatever_is_there(raws: dict[str, bytes]) -> None:
-    entries = {key: entry(raw) for key, raw in raws.items()}
-    snapshot = Snapshot("", 1, MappingProxyType(entries))
-    for member in members_of(snapshot).values():
-        checked(member)
-    for record in records_of(snapshot):
-        assert record.level
-    for value in entries.values():
-        checked(Event.from_value(value.value))
-        try:
-            checked(Promise.from_json(value.value))
-        except ValueError:
-            pass
-    world = World()
-    world.etcd.values.update({key: found.value for key, found in entries.items() if key.startswith("state/")})
-    world.lead()
-    world.settle()
-    _published(world)
-
-
-def _published(world: World) -> Any:
-    for state in world.cluster.cib().node_states:
-        checked(state)
+    take_over(ModelStore(raws))
