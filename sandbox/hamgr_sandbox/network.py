@@ -6,6 +6,7 @@ open and nothing tells either side that the other is gone: that is what a failed
 
 import json
 import re
+import socket
 import subprocess
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -73,7 +74,7 @@ class Network:
         prefix = self._plan.network.rpartition("/")[2]
         _ip(
             [
-                f"link add {self._bridge} type bridge stp_state 0 forward_delay 0",
+                _add_bridge(self._bridge, self._plan.host),
                 f"address add {self._plan.host}/{prefix} dev {self._bridge}",
                 f"link set {self._bridge} up",
                 # Every address of this range is this machine's, so a balancer may bind any of them.
@@ -144,6 +145,12 @@ def hardware_address(address: str) -> str:
     return ":".join(["0a", "58", *(f"{int(part):02x}" for part in address.split("."))])
 
 
+def _add_bridge(name: str, address: str) -> str:
+    """With a hardware address of its own. Else it has the lowest of its ports, and when that node or pod goes, all
+    others send to nobody for five seconds and more."""
+    return f"link add {name} address {hardware_address(address)} type bridge stp_state 0 forward_delay 0"
+
+
 def partition_rules(cuts: Iterable[Cut], etcd: Sequence[Endpoint], api: Sequence[Endpoint]) -> str:
     """The nftables script that makes exactly these cuts; one transaction, so there is no moment with half of them."""
     # The cut from clients accepts what it spares, which ends the chain: it comes after all others, as in Peer.
@@ -199,7 +206,7 @@ class PodNetwork:
         if not _has_link(_POD_BRIDGE):
             _ip(
                 [
-                    f"link add {_POD_BRIDGE} type bridge stp_state 0 forward_delay 0",
+                    _add_bridge(_POD_BRIDGE, f"{self._base}.1"),
                     f"address add {self._base}.1/{self._prefix} dev {_POD_BRIDGE}",
                     f"link set {_POD_BRIDGE} up",
                 ]
@@ -250,7 +257,7 @@ class PodNetwork:
         return None
 
     def _free_number(self) -> int:
-        taken = {str(link["ifname"]) for link in _links()}
+        taken = {name for _, name in socket.if_nameindex()}
         for number in range(2, 255):
             if f"pod{number}" not in taken:
                 return number

@@ -192,3 +192,14 @@ def test_a_balancer_may_bind_any_address_of_its_range(wire: Wire) -> None:
     with wire.server(0, address, 3306):
         assert wire.reaches(1, address, 3306)
         assert wire.reaches(0, address, 3306)
+
+
+def test_a_node_that_goes_cuts_off_no_other(wire: Wire) -> None:
+    """The bridge had the hardware address of one of them, and changed it."""
+    with wire.server(0, wire.plan.host, 7000):
+        for _ in range(3):  # whose it had was chance
+            for goes, stays in ((1, 2), (2, 1)):
+                assert wire.reaches(stays, wire.plan.host, 7000)
+                wire.network.remove_node(goes)
+                assert wire.reaches(stays, wire.plan.host, 7000)
+                wire.network.add_node(goes, 2)
