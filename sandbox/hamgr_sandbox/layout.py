@@ -38,6 +38,7 @@ class Options:
     etcd_endpoints: tuple[str, ...] = ()
     kubeconfig: str = ""
     hamgrd: bool = True
+    hamgrd_module: str = "hamgr.daemon.main"
     attach_latency_s: float = 0.3
     detach_latency_s: float = 0.3
     apiserver_args: tuple[str, ...] = ()

@@ -119,7 +119,7 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
     ]
     services = [_python("node", agent, home / "logs", name=NODE_AGENT)]
     if record.options.hamgrd:
-        command = [sys.executable, "-m", "hamgr.daemon.main", "--config", str(home / "hamgrd.yaml")]
+        command = [sys.executable, "-m", record.options.hamgrd_module, "--config", str(home / "hamgrd.yaml")]
         services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log")))
     return services
 

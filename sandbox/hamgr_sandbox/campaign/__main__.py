@@ -67,6 +67,7 @@ class Results:
             "lost_writes": rules[LOST_WRITE],
             "stuck": rules[STUCK],
             "fences": sum(len(row.fences) for row in self.rows),
+            "late_requests": sum(len(row.late) for row in self.rows),
             "acknowledged": sum(row.acknowledged for row in self.rows),
             "broken_rules": dict(rules),
             "seeds_failed": sorted(row.seed for row in self.rows if row.findings),
@@ -129,12 +130,14 @@ def run_campaign(
         with lock:
             return None if stopped.is_set() or results.enough else next(remaining, None)
 
-    workers = [
-        threading.Thread(
-            target=_work, args=(directory / str(number), application, draw_seed, results, keep), daemon=True
-        )
-        for number in range(1, sandboxes + 1)
-    ]
+    cores = sorted(os.sched_getaffinity(0))
+
+    def work(number: int) -> None:
+        if sandboxes > len(cores):  # its processes wake each other all the time, which costs less on one core
+            os.sched_setaffinity(0, {cores[number % len(cores)]})
+        _work(directory / str(number), application, draw_seed, results, keep)
+
+    workers = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(1, sandboxes + 1)]
     for worker in workers:
         worker.start()
     try:

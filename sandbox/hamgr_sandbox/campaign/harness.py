@@ -24,11 +24,12 @@ from hamgr.store.store import Store
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.etcd_history import EtcdHistory
 from hamgr_sandbox.campaign.schedule import NODES, Levels, Schedule
-from hamgr_sandbox.client import ApiError, Client
+from hamgr_sandbox.client import Access, ApiError, Client, load_kubeconfig
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.layout import CLUSTER_NAME, Options
 from hamgr_sandbox.plane import HAMGRD
+from hamgr_sandbox.processes import ProcessId
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 PODS = "/api/v1/namespaces/default/pods"
@@ -46,6 +47,7 @@ def options(*, self_fencing: bool) -> Options:
     times = {"member-ttl": "3s", "settle": "2s", "join-wait": "5s", "api-stale": "4s"}
     return Options(
         nodes=3,
+        hamgrd_module="hamgr_sandbox.campaign.freezing",
         attach_latency_s=0.05,
         detach_latency_s=0.05,
         hamgrd_settings={"times": times, **(_SELF_FENCING if self_fencing else {})},
@@ -159,7 +161,7 @@ def cluster_file(application: Application, switch: Path, levels: Levels, shape: 
 class Harness:
     """One sandbox with an application. `sandbox` is there for faults; the rest is for looking and asking.
 
-    levels: how nodes are fenced now.
+    levels: how nodes are fenced now. late: the requests before which leaders were frozen, until somebody takes them.
     """
 
     def __init__(self, directory: Path, application: Application, *, self_fencing: bool = False) -> None:
@@ -167,7 +169,10 @@ class Harness:
         self.sandbox = Sandbox(directory, options(self_fencing=self_fencing))
         self.levels = Levels.VOLUME
         self.shape = Shape()
+        self.late: list[str] = []
         self._store: Store | None = None
+        self._access: Access | None = None
+        self._daemons: dict[str, ProcessId] = {}
         self._past: EtcdHistory | None = None
         self._address: tuple[str, int] | None = None
         self._lock = threading.Lock()
@@ -177,6 +182,7 @@ class Harness:
         self.sandbox.down()
         self._address = None
         self.sandbox.up()
+        self._access = load_kubeconfig(self.sandbox.kubeconfig)
         for path, body in self.application.objects():
             self.request("post", path, body)
         self._store = Store(self.sandbox.etcd.store_config(CLUSTER_NAME))
@@ -208,7 +214,8 @@ class Harness:
         """One request to the API server. Raises ApiError."""
 
         async def ask() -> dict[str, Any]:
-            async with Client.from_kubeconfig(self.sandbox.kubeconfig, timeout_s=_REQUEST_TIMEOUT_S) as client:
+            assert self._access is not None, "the sandbox is not up"
+            async with Client(self._access, timeout_s=_REQUEST_TIMEOUT_S) as client:
                 answer: dict[str, Any] = await getattr(client, verb)(path, *body)
                 return answer
 
@@ -284,7 +291,10 @@ class Harness:
         """Whether the node's member key is that of the hamgrd that runs there now, and no dead one's."""
         host = self.sandbox.host(node)
         try:
-            process = Path(f"/proc/{host.service(HAMGRD)}/status").read_text()
+            known = self._daemons.get(node)
+            if known is None or not known.alive():  # to find it, all processes of the machine are read
+                known = self._daemons[node] = ProcessId.of(host.service(HAMGRD))
+            process = Path(f"/proc/{known.pid}/status").read_text()
             entry = self.store.get(f"members/{node}")
         except (StoreError, SandboxError, OSError):
             return False

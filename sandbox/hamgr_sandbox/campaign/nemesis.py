@@ -10,6 +10,7 @@ from functools import partial
 
 from hamgr.api.requests import Confirm, Fence, Move, Reseed, Switchover
 from hamgr_sandbox import plane, processes
+from hamgr_sandbox.campaign.freezing import COUNTDOWN, FROZEN
 from hamgr_sandbox.campaign.harness import PODS, Harness
 from hamgr_sandbox.campaign.orders import ORDERS, TROUBLE, Undo
 from hamgr_sandbox.campaign.schedule import ACTIVE, LEADER, NODES, STANDBY, Fault, Kind
@@ -106,6 +107,21 @@ def _freeze_hamgrd(harness: Harness, _fault: Fault, node: str) -> Undo:
     process = processes.ProcessId.of(harness.sandbox.host(node).service(plane.HAMGRD))
     processes.freeze(process.pid)
     return partial(process.send, signal.SIGCONT)
+
+
+def _freeze_before_request(harness: Harness, fault: Fault, node: str) -> Undo:
+    host = harness.sandbox.host(node)
+    countdown, frozen = host.home / COUNTDOWN, host.home / FROZEN
+    countdown.write_text(str(fault.request))
+
+    def thaw() -> None:
+        countdown.unlink()
+        if frozen.exists():
+            harness.late.append(frozen.read_text())
+            frozen.unlink()
+            processes.thaw(host.service(plane.HAMGRD))
+
+    return thaw
 
 
 def _kill_kubelet(harness: Harness, _fault: Fault, node: str) -> None:
@@ -224,6 +240,7 @@ _STRIKES: dict[Kind, Callable[[Harness, Fault, str], Undo | None]] = {
     Kind.CONTAINER_KILLED: _kill_container,
     Kind.HAMGRD_KILLED: _kill_hamgrd,
     Kind.HAMGRD_FROZEN: _freeze_hamgrd,
+    Kind.LATE_REQUEST: _freeze_before_request,
     Kind.KUBELET_KILLED: _kill_kubelet,
     Kind.KUBELET_DOWN: _keep_kubelet_down,
     Kind.NODE_CRASHED: _crash,

@@ -48,6 +48,7 @@ class Row:
     levels: str = ""
     faults: list[str] = field(default_factory=list)
     missed: int = 0
+    late: list[str] = field(default_factory=list)  # the requests before which a leader was frozen
     fences: list[str] = field(default_factory=list)
     acknowledged: int = 0
     acknowledged_inside: int = 0  # by the application to the client on its own node
@@ -109,6 +110,7 @@ class Play:
             struck = run(self._harness, schedule)
         row.faults = [str(each) for each in struck]
         row.missed = sum(bool(each.missed) for each in struck)
+        row.late, self._harness.late = self._harness.late, []
         undo_all(self._harness)
         put_right(self._harness)
         sights: list[Sight] = []

@@ -29,6 +29,7 @@ class Kind(StrEnum):
     CONTAINER_KILLED = "container-killed"
     HAMGRD_KILLED = "hamgrd-killed"
     HAMGRD_FROZEN = "hamgrd-frozen"
+    LATE_REQUEST = "late-request"  # hamgrd is frozen between the gate and a request or an SQL statement
     KUBELET_KILLED = "kubelet-killed"
     KUBELET_DOWN = "kubelet-down"  # killed and not started again: its pods run on
     NODE_CRASHED = "node-crashed"
@@ -117,6 +118,9 @@ _ORDERS = {
 }
 _DISKS = (Kind.DISK_FULL, Kind.DISK_HUNG, Kind.DISK_READ_ONLY)
 _SICK = 0.25  # the share of schedules in which the disk is there and does not work, from a chance of its own as well
+_LATE = 0.2  # the share of schedules with a late request, from a chance of its own
+_WORK = (Kind.MOVE, Kind.MOVE, Kind.POD_DELETED, Kind.FENCE_POD, Kind.FENCE_NODE)  # what a leader is frozen in
+_REQUESTS, _STATEMENTS = 8, 30  # about as many as a move has, and a switchover
 _LAST_ORDERS = (Kind.DISABLED, Kind.ALL_STANDBY, Kind.BANNED_EVERYWHERE, Kind.REMOVED)
 """Orders after which nothing may run; one that ends a schedule stands until that was seen."""
 _ORDERED = 0.6  # the share of schedules in which operators are at work
@@ -151,6 +155,7 @@ _LASTS = {
     Kind.KUBELET_DOWN: (1.0, 8.0),
     Kind.CONTROLLERS_FROZEN: (1.0, 6.0),
     Kind.HAMGRD_FROZEN: (1.0, 8.0),
+    Kind.LATE_REQUEST: (7.0, 11.0),  # its lease runs out, and the next leader acts
     Kind.NODE_CRASHED: (3.0, 9.0),
     Kind.NODE_CONFIRMED_OFF: (3.0, 9.0),
     Kind.NODE_FROZEN: (1.0, 8.0),
@@ -241,7 +246,8 @@ class Fault:
     """One fault. Times are seconds since the schedule's begin. `where`: a node, ACTIVE, LEADER, STANDBY, or empty.
 
     lasts_s: until it is undone; 0 when there is nothing to undo. peer, direction: of a partition. mid_fence: it strikes
-    not at its time but in the middle of the first fence that is under way from then on.
+    not at its time but in the middle of the first fence that is under way from then on. request: which one is late,
+    counted from 1.
     """
 
     kind: Kind
@@ -251,11 +257,13 @@ class Fault:
     peer: str = ""
     direction: str = ""
     mid_fence: bool = False
+    request: int = 0
 
     def __str__(self) -> str:
         words = [f"{self.at_s:.2f} s"]
         words += ["mid-fence"] if self.mid_fence else []
         words += [str(self.kind), self.where]
+        words += [f"number {self.request}"] if self.request else []
         words += [f"from {self.peer} ({self.direction})"] if self.peer else []
         words += [f"for {self.lasts_s:.2f} s"] if self.lasts_s else []
         return " ".join(word for word in words if word)
@@ -273,8 +281,11 @@ class Schedule:
     last: Fault | None = None
 
 
-def draw(seed: int) -> Schedule:
-    """The schedule of a seed; the same for ever as long as the tables above stay as they are."""
+def draw(seed: int, requests: int = _REQUESTS) -> Schedule:
+    """The schedule of a seed; the same for ever as long as the tables above stay as they are.
+
+    requests: among how many of the leader's the late one is drawn.
+    """
     chance = random.Random(seed)
     levels = draw_levels(seed)
     if chance.random() < _AMBUSHES:
@@ -283,12 +294,13 @@ def draw(seed: int) -> Schedule:
         faults = [_draw_one(chance) for _ in range(chance.randint(_FEWEST, _MOST))]
     orders, last = _orders(random.Random(f"orders of {seed}"))
     disks = _disks(random.Random(f"disks of {seed}"))
-    return Schedule(levels, tuple(sorted([*faults, *orders, *disks], key=lambda fault: fault.at_s)), last)
+    late = _late_request(random.Random(f"late request of {seed}"), requests)
+    return Schedule(levels, tuple(sorted([*late, *faults, *orders, *disks], key=lambda fault: fault.at_s)), last)
 
 
 def for_a_set(seed: int) -> Schedule:
     """The schedule of a seed as a replicated set has it: what it is about to acknowledge is tried in particular."""
-    drawn = draw(seed)
+    drawn = draw(seed, _STATEMENTS)
     faults = [
         replace(fault, kind=_IN_A_SET[fault.kind], where="", lasts_s=0.0) if fault.kind in _IN_A_SET else fault
         for fault in drawn.faults
@@ -317,6 +329,14 @@ def _orders(chance: random.Random) -> tuple[list[Fault], Fault | None]:
 
 def _disks(chance: random.Random) -> list[Fault]:
     return [] if chance.random() >= _SICK else [_draw_kind(chance, chance.choice(_DISKS), "", _WINDOW_S)]
+
+
+def _late_request(chance: random.Random, requests: int) -> list[Fault]:
+    """A leader that will freeze before one of its next requests, and work for it."""
+    if chance.random() >= _LATE:
+        return []
+    late = replace(_draw_kind(chance, Kind.LATE_REQUEST, LEADER, 0.0), request=chance.randint(1, requests))
+    return [late, _draw_kind(chance, chance.choice(_WORK), ACTIVE, 0.0)]
 
 
 def self_fencing(seed: int) -> bool:
