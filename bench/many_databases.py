@@ -1,14 +1,16 @@
 """How long many databases on one host are away when it crashes, in a sandbox of its own.
 
-    python bench/many_databases.py [COUNT] [--nodes N] [--dir DIR]
+    python bench/many_databases.py [COUNT] [--nodes N] [--spread] [--dir DIR]
 
 Each is a key-value application that syncs each write to a disk of its own. One counts as back when its pod on another
 node is ready, which it is as soon as it answers there. Afterwards each must have what was written before.
+Before the crash it tells what the idle daemons cost.
 """
 
 from __future__ import annotations
 
 import argparse
+import os
 import socket
 import sys
 import threading
@@ -20,6 +22,7 @@ from typing import Any
 import yaml
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.layout import CLUSTER_NAME, Options
+from hamgr_sandbox.plane import HAMGRD
 
 from hamgr.api.events import Event
 from hamgr.clusterfile.load import load_yaml
@@ -33,13 +36,16 @@ from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 
 PORT = 6380
+_IDLE_S = 30.0
 _TOLD = ("node", "transition", "transition_ended", "fence", "fenced", "fencing_held")
 
 
 class Stage:
     """The sandbox, and what is seen of the databases in it."""
 
-    def __init__(self, directory: Path, nodes: int, count: int) -> None:
+    def __init__(self, directory: Path, nodes: int, count: int, *, spread: bool = False) -> None:
+        """spread: the databases are on all nodes, not on one."""
+        self._spread = spread
         self.sandbox = Sandbox(directory, Options(nodes=nodes))
         self.names = [f"db{number:03}" for number in range(count)]
         self.ready: dict[str, tuple[str, str, float]] = {}  # database: node, address, since when
@@ -57,8 +63,8 @@ class Stage:
             self.kube.post(PVC.collection("default"), {"metadata": {"name": name}, "spec": spec})
         self._cache = Cache(self.kube, on_change=self._note)
         self._cache.start()
-        self.wait(lambda: self.store.get("leader") is not None, "a leader")
-        leader = self.store.get("leader").value["node"]  # type: ignore[union-attr]
+        self.wait(self.leader, "a leader")
+        leader = self.leader()
         self.host = next(name for name in self.sandbox.node_names if name != leader)
         text = yaml.safe_dump(self._cluster_file(), sort_keys=False)
         load_yaml(text, "the benchmark's cluster file", Registry().specs())
@@ -80,7 +86,8 @@ class Stage:
             "nodes": list(self.sandbox.node_names),
             "resources": [group(name) for name in self.names],
             "constraints": [
-                {"location": {"resource": f"g-{name}", "node": self.host, "score": 100}} for name in self.names
+                {"location": {"resource": f"g-{name}", "node": self.host, "score": 100}}
+                for name in ([] if self._spread else self.names)
             ],
         }
 
@@ -96,6 +103,11 @@ class Stage:
                     self.ready[name] = (node_of(obj), str(obj["status"]["podIP"]), time.monotonic())
             elif there is not None and there[0] == node_of(obj):
                 del self.ready[name]
+
+    def leader(self) -> str:
+        """Its node; empty: there is none."""
+        entry = self.store.get("leader")
+        return "" if entry is None else str(entry.value["node"])
 
     def running(self) -> dict[str, tuple[str, str, float]]:
         """The databases that are ready."""
@@ -131,28 +143,53 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])  # type: ignore[union-attr]
     parser.add_argument("count", type=int, nargs="?", default=50)
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--spread", action="store_true", help="the databases are on all nodes, of which one crashes")
     parser.add_argument("--dir", type=Path, default=Path("build/many-databases"))
     options = parser.parse_args()
-    stage = Stage(options.dir, options.nodes, options.count)
+    stage = Stage(options.dir, options.nodes, options.count, spread=options.spread)
     try:
         stage.up()
         stage.wait(lambda: len(stage.running()) == options.count, "all databases ready")
         stage.wait(lambda: stage.count_parked() == options.count, "all standbys parked")
         time.sleep(15)  # until their kubelets have reported the disks
         before = {name: stage.say(found[1], f"SET key {name}") for name, found in stage.running().items()}
-        _play(stage, options.count)
+        _idle_cost(stage)
+        _play(stage)
         kept = sum(stage.say(found[1], "GET key").endswith(name) for name, found in stage.running().items())
         print(f"{kept} of {len(before)} have what was written before", flush=True)
     finally:
         stage.down()
 
 
-def _play(stage: Stage, count: int) -> None:
+def _idle_cost(stage: Stage) -> None:
+    pids = {node: stage.sandbox.host(node).service(HAMGRD) for node in stage.sandbox.node_names}
+
+    def used(node: str) -> tuple[float, float]:
+        """Seconds of CPU, and MB."""
+        fields = Path(f"/proc/{pids[node]}/stat").read_text().rpartition(")")[2].split()
+        ticks, pages = int(fields[11]) + int(fields[12]), int(fields[21])
+        return ticks / os.sysconf("SC_CLK_TCK"), pages * os.sysconf("SC_PAGESIZE") / 1e6
+
+    before, revision = {node: used(node)[0] for node in pids}, stage.store.read("leader").revision
+    time.sleep(_IDLE_S)
+    costs = {node: (100 * (used(node)[0] - before[node]) / _IDLE_S, used(node)[1]) for node in pids}
+    writes = (stage.store.read("leader").revision - revision) * 60 / _IDLE_S
+    leader, member = costs.pop(stage.leader()), max(costs.values())
+    print(f"idle: leader {leader[0]:.1f} % of a core and {leader[1]:.0f} MB, a member at most {member[0]:.1f} %"
+          f" and {member[1]:.0f} MB, {writes:g} writes to etcd a minute", flush=True)  # fmt: skip
+
+
+def _play(stage: Stage) -> None:
+    lost = {name for name, found in stage.running().items() if found[0] == stage.host}
+    count = len(lost)
+    if stage.leader() == stage.host:
+        print("the host takes the leader with it")
     began, wall = time.monotonic(), time.time()
     stage.sandbox.crash(stage.host)
 
     def back() -> list[float]:
-        return sorted(since - began for node, _, since in stage.running().values() if node != stage.host)
+        found = stage.running().items()
+        return sorted(since - began for name, (node, _, since) in found if name in lost and node != stage.host)
 
     stage.wait(lambda: len(back()) == count, "all databases back", 300)
     took = back()

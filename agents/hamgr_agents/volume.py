@@ -124,8 +124,7 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.ERR_CONFIGURED, _doubled(volume, doubled))
             return self._step_towards_attached(ctx, volume)
 
-        cache = access(ctx).cache
-        return settle(ctx, step, lambda: cache.changes(VOLUME_ATTACHMENT, PVC))
+        return settle(ctx, step, _disk_watch(ctx))
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
         """OK: the claim is bound, or a start would have it bound."""
@@ -188,8 +187,7 @@ class VolumeAgent(Agent):
                     return f"{volume.pv} is not proved to be off {ctx.node}: {waiting_for}"
             return ActionResult(Ocf.OK)
 
-        cache = access(ctx).cache
-        return settle(ctx, step, lambda: cache.changes(VOLUME_ATTACHMENT, NODE), _ASK_NODE_S)
+        return settle(ctx, step, _disk_watch(ctx), _ASK_NODE_S)
 
     def validate_all(self, ctx: ActionContext) -> ActionResult:
         """Also: the claim exists, is bound to a CSI volume, and its driver attaches at the storage."""
@@ -394,6 +392,17 @@ def _volume(ctx: ActionContext) -> Volume:
     if ctx.text("pv"):
         return volume_named(ctx, ctx.text("pv"))
     return volume_behind(ctx, ctx.text("namespace"), ctx.text("claim"))
+
+
+def _disk_watch(ctx: ActionContext) -> Callable[[], object]:
+    """What a waiting start or stop watches: the claim, and the attachments of its disk."""
+    cache, name, namespace, pv = access(ctx).cache, ctx.text("claim"), ctx.text("namespace"), ctx.text("pv")
+
+    def seen() -> object:
+        claim = cache.get(PVC, name, namespace) or {}
+        return claim, cache.revisions(VOLUME_ATTACHMENT, pv or str((claim.get("spec") or {}).get("volumeName")))
+
+    return seen
 
 
 def _node(ctx: ActionContext) -> Obj | None:

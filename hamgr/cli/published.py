@@ -82,7 +82,7 @@ class PublishedStore(Store):
         found = {key: entry for key, entry in self._entries.items() if key.startswith(prefix)}
         return Snapshot(prefix, 1, MappingProxyType(found))
 
-    def read_each(self, prefixes: Collection[str]) -> dict[str, Snapshot]:
+    def read_each(self, prefixes: Collection[str], known: object = None) -> dict[str, Snapshot]:
         return {prefix: self.read(prefix) for prefix in prefixes}
 
     def transact(self, *, reads: Sequence[str] = (), **more: Any) -> TxnResult:

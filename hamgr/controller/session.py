@@ -39,7 +39,8 @@ from hamgr.controller.status.report import Reporter
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
 from hamgr.fencer.records import FenceRecord
-from hamgr.kube.objects import LABEL_CLUSTER, POD, instance_of
+from hamgr.kube.objects import LABEL_CLUSTER, POD, PV, VOLUME_ATTACHMENT, Obj, instance_of
+from hamgr.kube.volumes import attached_pv
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
@@ -291,9 +292,15 @@ class LeaderSession:
             return
         agents = self._parts.cluster.agents  # the object names no resource
         watching = {name for name, spec in agents.items() if event.kind.name in spec.capabilities.watches}
-        for op in executor.recurring() if watching else ():
-            if op.agent in watching:
-                executor.poke(op.resource)
+        claim = self._claim_of(event.obj) if event.kind is VOLUME_ATTACHMENT else None
+        monitors = (op for op in executor.recurring() if op.agent in watching)
+        for resource in {op.resource for op in monitors if claim is None or op.params.get("claim", claim) == claim}:
+            executor.poke(resource)
+
+    def _claim_of(self, attachment: Obj) -> str | None:
+        """The name of the claim whose disk it attaches: those who name another are not concerned. None: not known."""
+        pv = None if self._deps.cache is None else self._deps.cache.get(PV, attached_pv(attachment))
+        return (((pv or {}).get("spec") or {}).get("claimRef") or {}).get("name")
 
     def _on_store(self, changes: Sequence[Change], revision: int) -> None:
         self._post(StoreChanged(changes, revision))

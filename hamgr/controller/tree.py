@@ -70,18 +70,6 @@ def whole_of(cib: Cib, primitive: str) -> Resource | None:
     return next((top for top in cib.resources if base in {part.id for part in tree(top)}), None)
 
 
-def companions(cib: Cib, resource: str) -> tuple[str, ...]:
-    """The primitives that live and move with one: those of its outermost group, itself included; with an instance of a
-    globally-unique clone (`mariadb:1`) those of the same number."""
-    base, colon, number = resource.partition(":")
-    for top in cib.resources:
-        for part in tree(top):
-            members = part.members if isinstance(part, Group) else ()
-            if base in {member.id for member in members}:
-                return tuple(f"{member.id}{colon}{number}" for member in members)
-    return (resource,)
-
-
 def values_of(primitive: Primitive) -> dict[str, str]:
     """The parameters without regard to rules."""
     return {name: value for nvset in reversed(primitive.params) for name, value in nvset.pairs}
@@ -93,6 +81,7 @@ class Configured:
 
     The instances of a globally-unique clone have ids and groups of their own: `mariadb:1` in `database:1`.
     unique: of each primitive in a clone, by its configured id, whether that is globally unique; clones: the clone's id.
+    members: of each member of a group, by its configured id, all of that group.
     """
 
     cib: Cib
@@ -100,11 +89,17 @@ class Configured:
     groups: Mapping[str, str]
     unique: Mapping[str, bool]
     clones: Mapping[str, str]
+    members: Mapping[str, tuple[str, ...]]
+
+    def companions(self, resource: str) -> tuple[str, ...]:
+        """The primitives that live and move with one: those of its group, itself included; with an instance of a
+        globally-unique clone (`mariadb:1`) those of the same number."""
+        base, colon, number = resource.partition(":")
+        return tuple(f"{member}{colon}{number}" for member in self.members.get(base, (base,)))
 
     def place_of(self, member: str) -> int:
         """Where a primitive stands in its group, from 0; 0 without one."""
-        group = self.groups.get(member)
-        return [each for each, its in self.groups.items() if its == group].index(member) if group else 0
+        return self.companions(member).index(member) if member in self.groups else 0
 
     @classmethod
     def of(cls, cib: Cib) -> Configured:
@@ -112,6 +107,7 @@ class Configured:
         groups: dict[str, str] = {}
         unique: dict[str, bool] = {}
         clones: dict[str, str] = {}
+        members: dict[str, tuple[str, ...]] = {}
         for top in cib.resources:
             suffixes = [f":{number}" for number in numbers(top, cib)] or [""]
             for part in tree(top):
@@ -119,4 +115,6 @@ class Configured:
                     unique[part.id], clones[part.id] = is_unique(top), top.id
                 if isinstance(part, Group):
                     groups |= {f"{m.id}{suffix}": f"{part.id}{suffix}" for m in part.members for suffix in suffixes}
-        return cls(cib, {primitive.id: primitive for primitive in primitives(cib)}, groups, unique, clones)
+                    names = tuple(member.id for member in part.members)
+                    members |= dict.fromkeys(names, names)
+        return cls(cib, {primitive.id: primitive for primitive in primitives(cib)}, groups, unique, clones, members)

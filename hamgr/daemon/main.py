@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import os
 import signal
 import sys
@@ -126,6 +127,7 @@ def _run(path: Path, settings: Settings) -> int:
     daemon = build(settings, path.parent, notifier, reload.carry_out_if_asked)
     try:
         log.info("started", version=__version__, cluster=settings.cluster, node=settings.node, pid=os.getpid())
+        gc.freeze()  # modules live for ever: each full collection would hold up the loop to look through them
         notifier.ready()
         daemon.controller.run(stop)
     finally:

@@ -22,6 +22,7 @@ from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
+    LABEL_RESOURCE,
     LEASE,
     NODE,
     POD,
@@ -38,6 +39,7 @@ from hamgr.kube.objects import (
     revision_of,
 )
 from hamgr.kube.pods import node_of
+from hamgr.kube.volumes import attached_pv
 
 T = TypeVar("T")
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
@@ -55,6 +57,10 @@ _BREAK_S = 5.0
 _LAST_SEEN = 1000  # deleted objects remembered a kind
 _VANISHED = "VANISHED"  # deleted while we did not look: what is known of it is older than its end
 _ENDS = ("DELETED", _VANISHED)
+_INDEXES: Mapping[Kind, Callable[[Obj], str]] = {
+    POD: lambda pod: labels_of(pod).get(LABEL_RESOURCE, ""),
+    VOLUME_ATTACHMENT: attached_pv,
+}
 
 log = structlog.get_logger(__name__)
 
@@ -178,13 +184,21 @@ class Cache:
     def list(self, kind: Kind, namespace: str | None = None, labels: Mapping[str, str] | None = None) -> list[Obj]:
         """The objects of a kind, sorted by namespace and name; do not change them."""
         wanted = (labels or {}).items()
+        reflector = self._reflectors[kind]
+        resource = labels.get(LABEL_RESOURCE) if labels and kind is POD else None
         with self._changed:
-            found = sorted(self._reflectors[kind].objects.items())
+            found = sorted((reflector.index.get(resource, {}) if resource else reflector.objects).items())
         return [
             obj
             for (where, _), obj in found
-            if (namespace is None or where == namespace) and wanted <= labels_of(obj).items()
+            if (namespace is None or where == namespace) and (not wanted or wanted <= labels_of(obj).items())
         ]
+
+    def revisions(self, kind: Kind, of: str) -> frozenset[str]:
+        """What differs after each change of the pods of a resource, or of the attachments of a PersistentVolume: who
+        waits for one database is not to be woken by fifty others."""
+        with self._changed:
+            return frozenset(map(revision_of, self._reflectors[kind].index.get(of, {}).values()))
 
     def changes(self, *kinds: Kind) -> int:
         """A number that grows with each change of these kinds: to be given to `wait_change`."""
@@ -277,6 +291,7 @@ class _Reflector:
     ) -> None:
         self.kind = kind
         self.objects: dict[tuple[str, str], Obj] = {}
+        self.index: dict[str, dict[tuple[str, str], Obj]] = {}  # the same objects, by `_INDEXES`
         self.partings: dict[tuple[str, str], _Parting] = {}
         self.changes = 0
         self.synced = False
@@ -339,6 +354,7 @@ class _Reflector:
         """Store one change; returns what was there before."""
         key = (namespace_of(obj), name_of(obj))
         self.changes += 1
+        self._reindex(key, None if change in _ENDS else obj)
         if change not in _ENDS:
             if is_terminating(obj):
                 self._leaving_since.setdefault(key, self._clock())
@@ -354,6 +370,17 @@ class _Reflector:
         if len(self.partings) > _LAST_SEEN:
             self.partings.pop(next(iter(self.partings)))
         return self.objects.pop(key)
+
+    def _reindex(self, key: tuple[str, str], obj: Obj | None) -> None:
+        index_of, old = _INDEXES.get(self.kind), self.objects.get(key)
+        if index_of is None:
+            return
+        if old is not None:
+            del self.index[index_of(old)][key]
+            if not self.index[index_of(old)]:
+                del self.index[index_of(old)]
+        if obj is not None:
+            self.index.setdefault(index_of(obj), {})[key] = obj
 
     def _list(self) -> None:
         asked_at = self._clock()

@@ -16,6 +16,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from hamgr.backoff import doubled
+from hamgr.batching import BatchedReads
 from hamgr.kube import telling
 from hamgr.kube.connection import Connection, KubeConfig
 from hamgr.kube.errors import KubeError, Unauthorized, Unavailable, from_failure, from_status, from_watch_event
@@ -30,6 +31,7 @@ MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 
 _PAGE = 500
+_BATCH_S = 0.25
 _LONGEST_PAUSE_S = 2.0
 _LARGEST_LINE = 64 * 1024 * 1024
 
@@ -98,6 +100,7 @@ class Kube:
         self._connection = Connection(self.config)
         self._closing = threading.Event()
         self._gates: tuple[Gate, ...] = ()
+        self._lists = BatchedReads[Listing](_BATCH_S)
 
     def behind(self, gate: Gate) -> Kube:
         """The same connections, for requests that pass this gate as well before they change anything."""
@@ -132,7 +135,17 @@ class Kube:
         return found
 
     def list(self, path: str, *, label_selector: str = "", field_selector: str = "") -> Listing:
-        """GET a whole collection, page by page. Raises Gone when it changed too fast to be paged through."""
+        """GET a whole collection, page by page. Threads that ask at once get the same objects: do not change them.
+
+        Raises Gone when it changed too fast to be paged through.
+        """
+        asked = (path, label_selector, field_selector)
+        if TRACING.is_heard:  # a request is told as a step of the action whose thread sends it
+            return self._list(*asked)
+        listing = self._lists.read(asked, lambda: self._list(*asked))
+        return Listing([*listing.items], listing.resource_version)
+
+    def _list(self, path: str, label_selector: str, field_selector: str) -> Listing:
         params = {"limit": str(_PAGE), "labelSelector": label_selector, "fieldSelector": field_selector}
         items: list[Obj] = []
         while True:

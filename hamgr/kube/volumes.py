@@ -6,6 +6,7 @@ kubelet writes ``volumesInUse`` before it mounts; a dead one never changes it.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -217,13 +218,17 @@ def attachment_of(va: Mapping[str, Any]) -> Attachment:
 def attachments_among(objects: Iterable[Obj], volume: Volume) -> list[Attachment]:
     """The attachments of this disk, whatever their names, and those that another PersistentVolume of it has: their
     names are made of driver, handle and node alone."""
-    return [attachment_of(va) for va in objects if _is_attachment_of(va, volume)]
+    name_on = functools.cache(volume.attachment_name)
+    return [
+        attachment_of(va)
+        for va in objects
+        if attached_pv(va) == volume.pv or name_of(va) == name_on(str((va.get("spec") or {}).get("nodeName")))
+    ]
 
 
-def _is_attachment_of(va: Mapping[str, Any], volume: Volume) -> bool:
-    spec = va.get("spec") or {}
-    by_pv = (spec.get("source") or {}).get("persistentVolumeName") == volume.pv
-    return by_pv or name_of(va) == volume.attachment_name(str(spec.get("nodeName")))
+def attached_pv(va: Mapping[str, Any]) -> str:
+    """The PersistentVolume that a VolumeAttachment names; empty: none."""
+    return str(((va.get("spec") or {}).get("source") or {}).get("persistentVolumeName") or "")
 
 
 def attachments(kube: Kube, volume: Volume) -> list[Attachment]:

@@ -22,6 +22,7 @@ from typing import Any
 
 import structlog
 
+from hamgr.batching import BatchedReads
 from hamgr.clock import boottime
 from hamgr.store.errors import CompareFailed, Deposed, LeaseLost, StoreError
 from hamgr.store.store import Leased, Store, TxnResult
@@ -34,6 +35,7 @@ DEFAULT_TTL_S = 5
 RENEWALS_PER_TTL = 5
 LAST_LOOK_S = 1.0
 _LATE_S = 0.05
+_BATCH_S = 0.05
 
 log = structlog.get_logger(__name__)
 
@@ -73,6 +75,7 @@ class Leadership:
         self.node = node
         self.id = uuid.uuid4().hex
         self._lock = threading.RLock()  # one guarded write at a time: `writes` puts them in an order
+        self._looks = BatchedReads[Entry | None](_BATCH_S)
         self._attempts = itertools.count(1)
         self._token: Token | None = None
         self._lease = 0
@@ -108,7 +111,7 @@ class Leadership:
         if token is None or not self.valid():
             return False
         try:
-            leader = self._store.get(LEADER, budget_s=LAST_LOOK_S)
+            leader = self._looks.read(LEADER, lambda: self._store.get(LEADER, budget_s=LAST_LOOK_S))
         except StoreError:
             return False
         return leader is not None and self._is_ours(leader, token) and self.valid()

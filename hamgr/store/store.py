@@ -108,14 +108,17 @@ class Store:
         self._note(before, response.header)
         return self._snapshot(prefix, response.header.revision, response.kvs)
 
-    def read_each(self, prefixes: Collection[str]) -> dict[str, Snapshot]:
-        """`read` of up to MAX_OPERATIONS prefixes in one request, at one revision. Raises what `read` raises."""
+    def read_each(self, prefixes: Collection[str], known: Mapping[str, Entry] | None = None) -> dict[str, Snapshot]:
+        """`read` of up to MAX_OPERATIONS prefixes in one request, at one revision. Raises what `read` raises.
+
+        known: what was read before, with no reset since; what has not changed of it is not decoded again.
+        """
         full, before = [self.config.prefix + prefix for prefix in prefixes], self._revision
         response, _ = self.connection.call(lambda client: read_prefixes(client, full))
         self._note(before, response.header)
         found = zip(prefixes, response.responses, strict=True)
         revision = response.header.revision
-        return {prefix: self._snapshot(prefix, revision, each.response_range.kvs) for prefix, each in found}
+        return {prefix: self._snapshot(prefix, revision, each.response_range.kvs, known) for prefix, each in found}
 
     def get(self, key: str, *, budget_s: float | None = None) -> Entry | None:
         """One key; None when it is absent. Raises StoreUnavailable, StoreAuthError."""
@@ -213,8 +216,14 @@ class Store:
         """The key as etcd knows it."""
         return self.config.prefix + key
 
-    def _snapshot(self, prefix: str, revision: int, kvs: Iterable[Any]) -> Snapshot:
-        entries = {self._relative(kv.key): entry_of(kv) for kv in kvs}
+    def _snapshot(
+        self, prefix: str, revision: int, kvs: Iterable[Any], known: Mapping[str, Entry] | None = None
+    ) -> Snapshot:
+        entries = {}
+        for kv in kvs:
+            key = self._relative(kv.key)
+            before = known.get(key) if known else None
+            entries[key] = before if before is not None and before.mod_revision == kv.mod_revision else entry_of(kv)
         malformed = tuple(key for key, entry in entries.items() if entry.malformed)
         return Snapshot(prefix, revision, MappingProxyType(entries), malformed)
 

@@ -13,7 +13,9 @@ from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER
 from hamgr.store.errors import StoreError
+from hamgr.store.leadership import WRITES
 from hamgr.store.store import Store
+from hamgr.store.values import Entry
 
 _LOOKS_EVERY_S = 2.0
 
@@ -30,6 +32,8 @@ class StatusMap:
         self._store = store
         self._closed = threading.Event()
         self._written: Mapping[str, object] = {}
+        self._entries: Mapping[str, Entry] = {}
+        self._last_write: Entry | None = None  # of the leader, before these were read
         self._complained = False
 
     def begin(self) -> None:
@@ -53,8 +57,12 @@ class StatusMap:
                 log.exception("status_not_published")
 
     def _write(self, kube: Kube) -> None:
-        found = self._store.read_each(PREFIXES)
-        values = {key: value for prefix in PREFIXES for key, value in found[prefix].values.items()}
+        last_write = self._store.get(WRITES)  # one small key, where all events are a megabyte
+        if last_write is None or last_write != self._last_write:
+            found = self._store.read_each(PREFIXES, known=self._entries)
+            self._entries = {key: entry for snapshot in found.values() for key, entry in snapshot.entries.items()}
+            self._last_write = last_write
+        values = {key: entry.value for key, entry in self._entries.items() if not entry.malformed}
         if values == self._written or "status" not in values:
             return
         data = {"leader": str(values.get("leader", {}).get("node", "")), "verdict": _verdict(values["status"])}

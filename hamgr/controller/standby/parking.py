@@ -28,7 +28,6 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.tree import primitives
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.cache import Cache
@@ -53,6 +52,7 @@ from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
 
 _AGAIN_S = 10.0
+_BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
 _SOON_S = 1.0  # while one standby gives way to another
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
@@ -62,17 +62,14 @@ _TIMEOUT_MS = 20_000
 log = structlog.get_logger(__name__)
 
 
-def successor(cib: Cib, resource: str, node: str, now: datetime) -> GraphAction | None:
-    """The start that the scheduler would order elsewhere if `node` were gone, fenced and all; None: there is none."""
+def successors(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction]:
+    """The starts that the scheduler would order elsewhere if `node` were gone, fenced and all, by resource."""
     states = tuple(
         history.member_fenced(state) if state.name == node else history.forget_recurring(state)
         for state in cib.node_states
     )
     transition = schedule(replace(cib, node_states=states), now)
-    for action in transition.actions:
-        if action.task == "start" and action.resource == resource and action.node != node:
-            return action
-    return None
+    return {a.resource: a for a in reversed(transition.actions) if a.task == "start" and a.node != node}
 
 
 def is_warm(pod: Mapping[str, Any], cache: Cache, host: HostView) -> bool:
@@ -134,6 +131,8 @@ class Parking:
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = float("-inf")
+        self._successors: dict[tuple[str, bool], tuple[Cib, Mapping[str, GraphAction]]] = {}  # as in `_without`
+        self._asked_at = float("-inf")  # since when these answers were gathered
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
@@ -168,10 +167,10 @@ class Parking:
         if run is None or run.number == self._cleared or self._cache is None:
             return
         self._cleared = run.number
-        stay, moved = run.planned, run.resources_to_move()
+        stay, moved, active = run.planned, run.resources_to_move(), self._active()
         for pod in self._parked():
             resource = instance_of(pod)
-            if name_of(pod) not in stay and (resource in moved or not self._is_active(resource)):
+            if name_of(pod) not in stay and (resource in moved or resource not in active):
                 self._send_away(pod)
 
     def _parked(self) -> list[Obj]:
@@ -198,12 +197,15 @@ class Parking:
             not self._left and began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
         ):
             self._looked_when, self._looked_at = situation, began
-            wanted = [p for p in primitives(self._cluster.configuration) if self._parkable(p) and self._is_active(p.id)]
+            if began - self._asked_at >= _BY_THE_CLOCK_S:
+                self._successors, self._asked_at = {}, began
+            active = self._active()
+            wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]
             self._left = deque(wanted)
             if self._transitions.idle:  # else what is not active may be about to start, with its standby's help
                 self._forget_others({primitive.id for primitive in wanted})
         moving = self._moving()
-        while self._left:  # the scheduler is asked for each: the rest waits for the next rounds, which renew the lease
+        while self._left:  # the scheduler may be asked: the rest waits for the next rounds, which renew the lease
             primitive = self._left.popleft()
             if primitive.id not in moving:
                 self._look_after(primitive, self._cache)
@@ -232,10 +234,9 @@ class Parking:
         pod may be parked for a disk that is about to be released."""
         return {name for action in self._transitions.unfinished for name in self._cluster.companions(action.resource)}
 
-    def _is_active(self, resource: str) -> bool:
+    def _active(self) -> set[str]:
         states = (self._cluster_state.state(node) for node in self._cluster_state.memberships)
-        entries = (entry for state in states for entry in state.resources)
-        return any(history.is_active(entry) for entry in entries if entry.id == resource)
+        return {entry.id for state in states for entry in state.resources if history.is_active(entry)}
 
     def _parkable(self, primitive: Primitive) -> bool:
         if primitive.agent.standard != "ocf" or primitive.agent.provider != "hamgr":
@@ -254,10 +255,9 @@ class Parking:
             return
         wanted = None
         if all(self._is_safe(pod, cache) for pod in pods):
-            now = self._cluster.time()
-            wanted = successor(self._cluster.cib(), primitive.id, active[0], now)
+            wanted = self._without(active[0], ruled=True).get(primitive.id)
             if wanted is None and self._cluster_state.rules:
-                wanted = successor(self._cluster.cib(ruled=False), primitive.id, active[0], now)
+                wanted = self._without(active[0], ruled=False).get(primitive.id)
         if wanted is None:
             self._wanted.pop(primitive.id, None)
         else:
@@ -272,6 +272,14 @@ class Parking:
             self._order("unpark", node, primitive.id, primitive.agent, _plain_params(primitive))
         if wanted is not None and able and wanted.node not in parked:
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
+
+    def _without(self, node: str, *, ruled: bool) -> Mapping[str, GraphAction]:
+        """`successors`: one answer of the scheduler does for all that runs on a node, until something changes."""
+        cib = self._cluster.cib(ruled=ruled)
+        known = self._successors.get((node, ruled))
+        if known is None or known[0] is not cib:
+            known = self._successors[node, ruled] = cib, successors(cib, node, self._cluster.time())
+        return known[1]
 
     def _is_up(self, node: str) -> bool:
         return self._cluster_state.membership(node) in UP

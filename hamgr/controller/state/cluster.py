@@ -18,7 +18,7 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.homes import Homes, homes_of, started_in
 from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.tree import Configured, companions
+from hamgr.controller.tree import Configured
 from hamgr.kube.objects import home_of
 from hamgr.scheduler.state.settings import ClusterOptions
 from hamgr.scheduler.unpack.status import read_options
@@ -88,7 +88,7 @@ class Cluster:
 
     def companions(self, resource: str) -> tuple[str, ...]:
         """The resources that live and move with one, itself included."""
-        return (resource,) if self.configuration is None else companions(self.configuration, resource)
+        return self.configured.companions(resource)
 
     @property
     def homes(self) -> Homes:

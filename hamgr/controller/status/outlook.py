@@ -25,6 +25,7 @@ from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.unpack.status import unpack
 
 _AGAIN_S = 10.0
+_BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
 
 log = structlog.get_logger(__name__)
 
@@ -119,6 +120,7 @@ class Outlook:
         self._explained_at = float("-inf")
         self._accounts: dict[str, Account] = {}
         self._judged: object = None
+        self._judged_cib: Cib | None = None
         self._judged_at = float("-inf")
         self._to_judge: list[str] = []
         self._stranded: dict[str, dict[str, Stranded]] = {}  # by node
@@ -148,14 +150,15 @@ class Outlook:
             self._stranded[str(answer[0])] = answer[1] or {}
         if not self._transitions.idle or self._cluster.configuration is None or not self._what_if.is_free:
             return
-        situation = self._situation()
-        if situation != self._judged or self._clock() - self._judged_at >= _AGAIN_S:
-            self._judged, self._judged_at = situation, self._clock()
+        situation, cib = self._situation(), self._cluster.cib()
+        again_s = _BY_THE_CLOCK_S if cib is self._judged_cib else _AGAIN_S
+        if situation != self._judged or self._clock() - self._judged_at >= again_s:
+            self._judged, self._judged_cib, self._judged_at = situation, cib, self._clock()
             self._to_judge = list(self._cluster.nodes)
             self._stranded = {node: found for node, found in self._stranded.items() if node in self._to_judge}
         if self._to_judge:
             node = self._to_judge.pop(0)
-            cib, configuration, now = self._cluster.cib(), self._cluster.configuration, int(self._now())
+            configuration, now = self._cluster.configuration, int(self._now())
             self._what_if.ask(node, self._submit(lambda: stranded_without(cib, configuration, node, now)))
 
     def _situation(self) -> object:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -58,6 +59,7 @@ log = structlog.get_logger(__name__)
 STATUS = "status"
 _AT_MOST_EVERY_S = 0.3
 _AT_LEAST_EVERY_S = 3.0
+_SHARE = 0.05  # of the loop's time at most: while many databases fail over, it has better things to do
 _HEARTBEAT_S = 10.0  # six writes a minute; cib.status says how old a document may be
 _MAX_TEXT = 2000  # characters of one text
 _MAX_BYTES = 1_000_000  # etcd takes 1.5 MB in one request
@@ -102,6 +104,7 @@ class Reporter:
         self._patience = Patience()
         self._published: StatusDoc | None = None
         self._at = self._published_at = float("-inf")
+        self._took_s = 0.0  # of CPU, for the last document
         self._news = True
         self._applied: Mapping[str, Any] = {}
         self.trouble = ""
@@ -119,10 +122,13 @@ class Reporter:
         self._outlook.advance()
         self._news = self._news or news
         since = self._clock() - self._at
-        if since < (_AT_MOST_EVERY_S if self._news else _AT_LEAST_EVERY_S):
+        is_due = self._news and since >= max(_AT_MOST_EVERY_S, self._took_s / _SHARE)
+        if not is_due and since < _AT_LEAST_EVERY_S:
             return
         self._at, self._news = self._clock(), False
+        began = time.thread_time()
         document = self.document()
+        self._took_s = time.thread_time() - began
         is_fresh = self._clock() - self._published_at < _HEARTBEAT_S
         if is_fresh and replace(document, updated_at=self._published_text()) == self._published:
             return

@@ -228,3 +228,24 @@ def test_an_idle_cache_stops_at_once(kube: Kube, open_cache: Callable[..., Cache
     wait_until(lambda: cache.staleness_s() < 0.5)
     cache.stop()
     assert not [t for t in threading.enumerate() if t.name.startswith("watch-") and t.is_alive()]
+
+
+def test_pods_are_found_by_their_resource_whatever_becomes_of_them(
+    kube: Kube, open_cache: Callable[..., Cache]
+) -> None:
+    cache, label = open_cache(kube, kinds=(POD,)), "hamgr.io/resource"
+
+    def of(resource: str) -> list[str]:
+        return [name_of(each) for each in cache.list(POD, labels={label: resource})]
+
+    first = kube.post(PODS, pod("a", **{label: "db"}))
+    wait_until(lambda: of("db") == ["a"])
+    before = cache.revisions(POD, "db")
+    kube.post(PODS, pod("b", **{label: "web"}))
+    wait_until(lambda: of("web") == ["b"])
+    assert cache.revisions(POD, "db") == before
+    kube.patch_merge(f"{PODS}/b", {"metadata": {"labels": {label: "db"}}})
+    wait_until(lambda: (of("db"), of("web")) == (["a", "b"], []))
+    assert cache.revisions(POD, "db") != before
+    kube.delete(f"{PODS}/a", uid=uid_of(first), grace=0)
+    wait_until(lambda: of("db") == ["b"])

@@ -11,7 +11,7 @@ from hamgr.controller.fencing.targets import claims
 from hamgr.controller.state.homes import homes_of
 from hamgr.controller.state.peers import Peers, peers_among
 from hamgr.controller.transition.notify_facts import notify_facts
-from hamgr.controller.tree import Configured, companions, primitives
+from hamgr.controller.tree import Configured, primitives
 from hamgr.executor.sets import PROMOTED, STOPPED, UNPROMOTED, Peer
 from hamgr.scheduler.transition import GraphAction
 
@@ -46,7 +46,7 @@ def test_each_instance_has_its_own_claim_and_companions() -> None:
     assert [p.id for p in primitives(CIB)] == ["disk:0", "db:0", "disk:1", "db:1"]
     assert claims(CIB, {}) == (("default", "data-db-0"), ("default", "data-db-1"))
     assert claims(CIB, {}, ("disk:1",)) == (("default", "data-db-1"),)
-    assert companions(CIB, "db:1") == ("disk:1", "db:1")
+    assert Configured.of(CIB).companions("db:1") == ("disk:1", "db:1")
     assert homes_of(CIB) == {("default", "db")}
     configured = Configured.of(CIB)
     assert configured.groups["db:1"] == "member:1"

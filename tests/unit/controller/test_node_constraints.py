@@ -18,7 +18,7 @@ from hamgr.controller.placement.node_constraints import (
     tolerations_of,
     while_another_can,
 )
-from hamgr.controller.standby.parking import successor
+from hamgr.controller.standby.parking import successors
 from hamgr.scheduler import schedule
 
 FILE = """\
@@ -152,7 +152,7 @@ def test_nothing_is_parked_on_a_cordoned_node_while_another_can() -> None:
     first, second = [name for name in NODES if name != node]
     bare = world.cluster.cib(ruled=False)
     for name, other in ((first, second), (second, first)):
-        found = successor(located(bare, (replace(RULE, node=name),)), "db", node, 1000)  # type: ignore[arg-type]
+        found = successors(located(bare, (replace(RULE, node=name),)), node, 1000).get("db")  # type: ignore[arg-type]
         assert found is not None
         assert found.node == other
 

@@ -14,7 +14,7 @@ from hamgr.cib.model import Agent, Bundle, Primitive
 from hamgr.controller.fencing.targets import PodTarget, claims, find_pod, node_target, patterns
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.state.homes import homes_of
-from hamgr.controller.tree import companions, primitives
+from hamgr.controller.tree import Configured, primitives
 from hamgr.fencer.records import Target
 from hamgr.store.values import Change, Entry, Snapshot
 
@@ -112,7 +112,7 @@ def test_what_a_bundle_runs_is_found_in_it() -> None:
     [("db", ("disk", "db")), ("right", ("left", "right")), ("log", ("log",)), ("bare", ("bare",))],
 )
 def test_the_members_of_a_group_live_and_move_together(resource: str, together: tuple[str, ...]) -> None:
-    assert companions(CIB, resource) == together
+    assert Configured.of(CIB).companions(resource) == together
 
 
 def test_the_disks_of_volumes_are_told_once_each() -> None:
