@@ -73,16 +73,16 @@ campaign-faults: setup ## N random fault schedules on the sandbox with audits af
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: nothing lost, nothing grows
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
 
-incidents: setup ## master and slave on MariaDB through fourteen incidents, each with its outcome (10 minutes; PYTEST_ARGS="-k switchover")
+incidents: setup ## master and slave on MariaDB through seventeen incidents, each with its outcome; the other examples (13 minutes; PYTEST_ARGS="-k switchover")
 	@$(BIN)/pytest -q -s tests/incidents $(PYTEST_ARGS)
 
 campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each
 	@$(BIN)/python -m hamgr_sandbox.campaign.bugs $(BUG)
 
-kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone (17 minutes on two busy cores; LEVEL=node POINT=17 plays one again)
+kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (17 minutes on two busy cores; LEVEL=node POINT=17 plays one again)
 	@set -o pipefail; HAMGR_KILL_EVERY=$(or $(EVERY),1) HAMGR_KILL_LEVEL="$(LEVEL)" HAMGR_KILL_POINT=$(or $(POINT),0) \
-	  $(BIN)/pytest -q -rP -n 2 --dist worksteal -k every_point tests/integration/daemon/test_hamgrd_killed.py \
-	  $(if $(LEVEL),,tests/integration/fencer/test_killed.py) | awk ' \
+	  $(BIN)/pytest -q -rP -n 2 --dist worksteal -k "every_point or frozen_leader" tests/integration/daemon/test_hamgrd_killed.py \
+	  $(if $(LEVEL),,tests/integration/fencer/test_killed.py tests/integration/agents) | awk ' \
 	    /^hamgrd: |^level |leaders killed|^FAILED |^[>E]  |^tests.*Error|^[0-9]+ (passed|failed)/; \
 	    /^hamgrd: / { killed += $$2; tried += $$5; levels++ }; \
 	    END { if (levels > 1) print "hamgrd: " killed " killed at " tried " points in all" }'
@@ -91,8 +91,8 @@ clean: ## remove what builds and tests leave
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis *.egg-info
 
 .PHONY: fuzz campaign-scheduler bench-scheduler
-fuzz: setup ## N (5000) times whatever bytes in place of what etcd holds
-	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
+fuzz: setup ## N (500) times whatever bytes in place of each key that etcd holds
+	@HAMGR_FUZZ=$(or $(N),500) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
 
 campaign-scheduler: setup ## N (10000) generated CIBs to crm_simulate and to hamgr; figures in build/scheduler-campaign.json
 	@PYTHONPATH=tests $(BIN)/python -m scheduler.differential.campaign --count $(or $(N),10000) $(CAMPAIGN_ARGS)

@@ -36,6 +36,7 @@ kubernetes:
 #   lease-age: 25s               # nodes without hamgrd: age of their Kubernetes Lease at which they are lost
 #   settle: 4s                   # after trouble with etcd, missing members mean nothing for so long
 #   join-wait: 15s               # a new cluster waits so long for nodes that were never seen
+#   witness: 5s                  # a silent node whose master still sends to a replica is given so long
 #   api-stale: 10s               # a leader that cannot see the API server for so long hands over
 
 # heartbeats:                    # what the hamgrds tell each other: a silent node is noticed in two seconds

@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from math import inf
 from typing import Any, ClassVar
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, READS, SEED, STATE, STOPPED, WRITES, Peer, promotion_score
+from hamgr.executor.sets import PROMOTED, READS, SAVED, SEED, STATE, STOPPED, WITNESS, WRITES, Peer, promotion_score
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
@@ -47,18 +48,20 @@ from hamgr_agents.replication.instance_pod import (
     data_claim,
     with_instance,
 )
-from hamgr_agents.replication.promotion import Refused, StillApplying, demote, promote
+from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates
 from hamgr_agents.replication.tending import TURN_S, Since, State, tend_master, tend_replica
-from hamgr_agents.replication.view import look
-from hamgr_agents.sql import Login, Session, writing
+from hamgr_agents.replication.view import look, still_receives
+from hamgr_agents.sql import Login, Session, end_late_session, writing
 
 _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
 _START_S = 120.0
+_LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _HOUR_S = 3600.0
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
 
@@ -168,6 +171,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, float, float]] = {}  # instance: its pod, and as `_prepared`
+        self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._certificates: dict[str, float] = {}  # instance: when its server has read its own last
 
     # -- its pod -------------------------------------------------------------------------------------------------
@@ -222,7 +226,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             admin=Account(ctx.text("user"), *admin),
             replica=Account(ctx.text("replica_user"), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
             port=port_of(ctx),
-            copy_port=ctx.integer("copy_port") or 4444,
+            copy_port=_copy_port(ctx),
             log=ctx.text("log_bin"),
             threads=ctx.integer("replica_threads") or 0,
             container=ctx.text("container"),
@@ -276,7 +280,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if pod is None or not self._is_copied(ctx, pod):
             return None
         told = "a copy of the data is being made"
-        return ActionResult(Ocf.OK, told, attributes=_attributes(ctx, _NEVER, told, told))
+        far = copy_progress(address_of(pod), _copy_port(ctx)) if address_of(pod) and _is_prepared(pod) else ""
+        return ActionResult(Ocf.OK, told, attributes=_attributes(ctx, _NEVER, f"{told}: {far}" if far else told, told))
 
     def _is_copied(self, ctx: ActionContext, pod: Obj) -> bool:
         """Whether a copy of the data is being made, or was, and its server has still the time that any start has."""
@@ -308,6 +313,22 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Only the promoted instance takes writes."""
         return super().serves(ctx) if _role(ctx) == PROMOTED else ActionResult(Ocf.NOT_RUNNING, "it takes no writes")
 
+    def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
+        """Also ``witness``."""
+        return {**super().other_actions(), WITNESS: self.witness}
+
+    def witness(self, ctx: ActionContext) -> ActionResult:
+        """OK: this replica still receives from the promoted instance, whose node therefore lives."""
+        import pymysql
+
+        master = next((peer.pod_ip for peer in ctx.peers if peer.role == PROMOTED), "")
+        try:
+            with Session(self._locate(ctx, ctx.number or 0, ctx.instance)) as session:
+                receives = still_receives(session, master, port_of(ctx))
+        except (pymysql.MySQLError, OSError, Away) as error:
+            return ActionResult(Ocf.ERR_GENERIC, said(error))
+        return ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "nothing comes from the master")
+
     def notify(self, ctx: ActionContext) -> ActionResult:
         """After a promotion the others follow the new master at once, not at their next monitor."""
         about = ctx.meta.get("CRM_meta_notify_type"), ctx.meta.get("CRM_meta_notify_operation")
@@ -322,6 +343,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             group = self._group(ctx)
             login = group.locate(group.me)
             with Session(login) as session:
+                end_late_session(session, group.admit)
                 seen = look(session)
             if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
                 with writing(login, group.admit, TURN_S) as session:
@@ -356,7 +378,40 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         may_replace = ctx.text("on_divergence") == "reseed" or "order_reseed" in ctx.meta
         if ctx.interval_ms and (state.stranded or (state.apart and may_replace)):
             attributes[f"{SEED}{ctx.instance}"] = state.told
+        if ctx.interval_ms and (saved := self._saved(ctx, state, group.terms.password)):
+            attributes[f"{SAVED}{ctx.instance}"] = saved
         return replace(result, reason=state.told, attributes=attributes)
+
+    def _saved(self, ctx: ActionContext, state: State, key: str) -> str:
+        """What the divergence ledger has of a replica that is kept out, or of a master that was replaced; empty:
+        nothing, or that is not known yet."""
+        pod = next(self._running(ctx, ctx.number or 0), None)
+        if pod is None or not (state.apart or _replaced_by(pod)):
+            return ""
+        name = f"replaced-{_replaced_by(pod).partition('@')[0]}"
+        if state.apart:
+            name = f"diverged-{str(state.apart).replace(',', '-')[:100]}"
+        with self._guard:
+            of, known = self._ledger.get(ctx.instance, ("", _Known("", 0.0)))
+        if of == name and known.until > ctx.clock():
+            return known.value
+        try:
+            entry = ledger_entry(self._sidecar(ctx, pod, key), name, state.masters if state.apart else None)
+            known = _Known(entry or "", 0.0 if entry is None else inf)
+        except (OSError, ValueError, KeyError, KubeError) as error:
+            ctx.log.warning("ledger_not_read", error=said(error))
+            known = _Known("", ctx.clock() + _LEDGER_S)
+        with self._guard:
+            self._ledger[ctx.instance] = name, known
+        return known.value
+
+    def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
+        """Raises as `secret_value`."""
+        plain, secret = Sidecar(address_of(pod), _copy_port(ctx), key), ctx.text("tls_secret")
+        if not secret:
+            return plain
+        ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
+        return replace(plain, ca=ca, identity="\n".join(identity))
 
     def _is_time_for_certificates(self, ctx: ActionContext) -> bool:
         """Whether the server is to read its certificates again: long before they expire others are in their Secret."""
@@ -430,7 +485,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         handover_s = (ordered_s or ctx.seconds("switchover_timeout")) if followers else None
         stops = ctx.instance in ctx.meta.get("CRM_meta_notify_stop_resource", "").split()
         try:
-            demote(self._group(ctx), time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
+            group = self._group(ctx)
+            if not stops and "order_accept_loss" not in ctx.meta and group.record().master == group.me:
+                for number in {peer.number for peer in ctx.peers if peer.instance in followers and peer.node}:
+                    check_successor(group, number)
+            demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
         except Refused as error:
             if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
                 return ActionResult(Ocf.OK, str(error))
@@ -561,6 +620,10 @@ def _replaced_by(pod: Obj) -> str:
     prepares = (each for each in pod["spec"].get("initContainers") or [] if each["name"] == PREPARE)
     variables = {each["name"]: each.get("value") for container in prepares for each in container.get("env") or []}
     return variables.get(REPLACED) or ""
+
+
+def _copy_port(ctx: ActionContext) -> int:
+    return ctx.integer("copy_port") or 4444
 
 
 def _role(ctx: ActionContext) -> str:

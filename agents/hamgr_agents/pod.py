@@ -64,6 +64,7 @@ from hamgr.kube.volumes import (
     SINGLE_WRITER,
     UnusableVolume,
     attachments_among,
+    before_scaling,
     claims_of,
 )
 from hamgr_agents.departure import why_it_may_write, why_not_departed
@@ -626,6 +627,9 @@ class PodAgent(Agent):
                 workload = access(ctx).kube.get(kind.path(name, ctx.text("namespace")))
             except NotFound as error:
                 raise TemplateNotThere(f"template_from: {error.message}") from error
+            # A set that has begun is not refused: that would keep no claim, and cost its failover.
+            if ctx.number is not None and (first := before_scaling(workload)) and not ctx.record.read():
+                raise TemplateNotThere(f"{kind.name} {name} lends no template to a set: {first}hamgr runs it")
             template = workload_template(workload, kind, ctx.number or 0, identity=not ctx.in_anonymous_clone)
             metadata = template.get("metadata") or {}
             annotations = (metadata.get("annotations") or {}) | {ANNOTATION_LENT: lent_template(workload)}
@@ -648,12 +652,13 @@ class PodAgent(Agent):
         return ActionResult(Ocf.OK)
 
     def _pod_watch(self, ctx: ActionContext) -> Callable[[], object]:
-        """What a waiting start or stop watches: the pod itself, and whatever else may free its volume."""
+        """What a waiting start or stop watches: the resource's pods; without one here, whatever may free a volume."""
         cache, name, namespace = access(ctx).cache, pod_name(ctx.name, ctx.node), ctx.text("namespace")
 
         def seen() -> object:
             pod = cache.get(POD, name, namespace)
-            return (revision_of(pod) if pod else "", cache.changes(VOLUME_ATTACHMENT, NODE))
+            here = revision_of(pod) if pod else cache.changes(VOLUME_ATTACHMENT, NODE)
+            return here, cache.revisions(POD, ctx.resource)
 
         return seen
 

@@ -57,7 +57,7 @@ def _connect(login: Login) -> Any:
     server = (login.host, login.port)
     if login.ca or server not in _WITHOUT_TLS:
         try:
-            return _open(login, ssl=_tls(login.ca))
+            return _open(login, ssl=tls_context(login.ca))
         except pymysql.OperationalError as error:
             if login.ca or error.args[0] != CR.CR_SSL_CONNECTION_ERROR:
                 raise
@@ -85,7 +85,7 @@ def _open(login: Login, **tls: Any) -> Any:
     )
 
 
-def _tls(ca: str) -> ssl.SSLContext:
+def tls_context(ca: str) -> ssl.SSLContext:
     """A server's certificate names no pod's address, so only who has signed it is asked, where that is known."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -221,6 +221,13 @@ def writing(login: Login, admit: Admit, wait_s: float = 10.0) -> Iterator[Sessio
         with Session(login, admit) as session:
             end_others(session)
             yield session
+
+
+def end_late_session(session: Session, admit: Admit) -> None:
+    """End the writing session of an earlier leader, if the server has one. session: any. Raises as `writing`."""
+    if session.one("SELECT IS_USED_LOCK(%s)", _SESSION) is not None:
+        with contextlib.suppress(AtWork), writing(session.login, admit, 0.0):  # at work: it is our own
+            pass
 
 
 def end_others(session: Session) -> None:

@@ -1,4 +1,5 @@
 # Three databases in one cluster, with colocation, anti-colocation and order.
+# The Kubernetes objects are in mariadb-several.yaml.
 cluster: sandbox
 nodes: [n1, n2, n3]
 
@@ -6,15 +7,15 @@ resources:
   - group: orders
     members:
       - {id: orders-disk, agent: volume, params: {claim: orders}}
-      - {id: orders-db, agent: mariadb, params: {image: "mariadb:10.11", port: 3306, claim: orders, mount_path: /var/lib/mysql}}
+      - {id: orders-db, agent: mariadb, params: {template_from: deployment/orders}}
   - group: stock
     members:
       - {id: stock-disk, agent: volume, params: {claim: stock}}
-      - {id: stock-db, agent: mariadb, params: {image: "mariadb:10.11", port: 3306, claim: stock, mount_path: /var/lib/mysql}}
+      - {id: stock-db, agent: mariadb, params: {template_from: deployment/stock}}
   - group: reports
     members:
       - {id: reports-disk, agent: volume, params: {claim: reports}}
-      - {id: reports-db, agent: mariadb, params: {image: "mariadb:10.11", port: 3306, claim: reports, mount_path: /var/lib/mysql}}
+      - {id: reports-db, agent: mariadb, params: {template_from: deployment/reports}}
 
 constraints:
   - location: {resource: orders, node: n1, score: 50}

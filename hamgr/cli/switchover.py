@@ -19,6 +19,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.clusterfile.options import duration_ms
+from hamgr.executor.sets import is_in_step
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 
@@ -47,15 +48,21 @@ def switchover(
         confirm("What was acknowledged and is not on that instance will be gone for good. Go on?", yes)
     store = open_store(target(ctx))
     try:
-        began = time.time()
+        began, before = time.time(), _status(store)
         order = Switchover(resource, node, timeout_s, accept_loss)
         answer = ask_through(store, order)
         if output == TEXT:
             click.echo(f"{answer.instance} on {answer.node} is to be promoted")
-        if not _promoted(store, answer, time.monotonic() + timeout_s + _GRACE_S):
+        deadline = time.monotonic() + timeout_s + _GRACE_S
+        if not _promoted(store, answer, deadline):
             why = _refused(store, answer, began) or "`hamgr events` says what happened"
             raise CommandError(f"{answer.instance} was not promoted within {timeout}: {why}", Exit.TIMEOUT)
         away_s = _outage_s(store, began)
+        while behind := not_in_step(before, _status(store), base_of(answer.instance)):
+            if time.monotonic() >= deadline:
+                told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
+                raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
+            time.sleep(_LOOK_S)
         if output == TEXT:
             away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
             click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
@@ -66,11 +73,30 @@ def switchover(
         store.close()
 
 
+def _status(store: Store) -> StatusDoc:
+    entry = store.get("status")
+    try:
+        return StatusDoc.from_value(None if entry is None else entry.value)
+    except ValueError:  # the leader writes it anew
+        return StatusDoc("")
+
+
+def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:
+    """The instances of a resource that were in step before and are not now, each with why; empty: there are none."""
+
+    def in_step(doc: StatusDoc) -> set[str]:
+        attributes = {node.name: node.attributes for node in doc.nodes}
+        placed = ((leaf.id, node) for leaf in doc.leaves() if base_of(leaf.id) == resource for node in leaf.nodes)
+        return {name for name, node in placed if is_in_step(name, attributes.get(node, {}))}
+
+    missing = in_step(before) - in_step(now)
+    return "; ".join(f"{leaf.id}: {leaf.note or leaf.role}" for leaf in now.leaves() if leaf.id in missing)
+
+
 def _promoted(store: Store, order: Switched, deadline: float) -> bool:
     """Wait until the instance is the promoted one and nothing is under way any more."""
     while time.monotonic() < deadline:
-        entry = store.get("status")
-        doc = StatusDoc("") if entry is None else StatusDoc.from_value(entry.value)
+        doc = _status(store)
         found = next((leaf for leaf in doc.leaves() if leaf.id == order.instance), None)
         if found is not None and found.role == "Promoted" and order.node in found.nodes and doc.transition is None:
             return True

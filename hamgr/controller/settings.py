@@ -15,6 +15,7 @@ class ControllerSettings:
         needs one renewal to be back).
     join_wait_s: a new cluster's first leader waits so long for configured nodes that were never seen.
     api_stale_s: a leader that cannot see the API server for so long hands over to one that may.
+    witness_s: a silent node whose master still sends to a replica is given so long before it is lost.
     workers: so many agents' actions may be under way at the same time.
     namespace: hamgr's own in Kubernetes, where a Lease names the leader.
     config_map: NAMESPACE/NAME of the ConfigMap that the cluster file is taken from; empty: operators apply it.
@@ -25,6 +26,7 @@ class ControllerSettings:
     settle_s: float = 4.0
     join_wait_s: float = 15.0
     api_stale_s: float = 10.0
+    witness_s: float = 5.0
     workers: int = 32
     namespace: str = "hamgr-system"
     config_map: str = ""

@@ -135,6 +135,8 @@ class TimesSection(DaemonSection):
     """A new cluster waits so long for nodes that were never seen."""
     api_stale: Duration = "10s"
     """A leader that cannot see the API server for so long hands over."""
+    witness: Duration = "5s"
+    """A silent node whose master still sends to a replica is given so long before it is lost."""
 
 
 def _mode(value: object) -> object:

@@ -340,6 +340,7 @@ def _controller_settings(settings: Settings) -> ControllerSettings:
         settle_s=seconds(times.settle),
         join_wait_s=seconds(times.join_wait),
         api_stale_s=seconds(times.api_stale),
+        witness_s=seconds(times.witness),
         workers=settings.workers,
         namespace=settings.kubernetes.namespace,
         config_map=settings.configuration.from_config_map or "",

@@ -16,10 +16,12 @@ from hamgr.cib.scores import parse
 __all__ = [
     "PROMOTED",
     "READS",
+    "SAVED",
     "SEED",
     "STATE",
     "STOPPED",
     "UNPROMOTED",
+    "WITNESS",
     "WRITES",
     "NoRecord",
     "Peer",
@@ -36,6 +38,12 @@ do. The scheduler is not asked because of them."""
 SEED = "seed-"
 """Prefix of an attribute by which an instance that is not promoted asks for a copy of the others' data in place of its
 own; the value says why. It is started again then, and its agent gets the order as from `hamgr reseed`."""
+SAVED = "saved-"
+"""Prefix of an attribute that lists what an instance had and the set went on without, and where it is kept. Each new
+value is an event."""
+WITNESS = "witness"
+"""An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
+from the promoted one since the action began. It changes nothing, and answers within a second."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,4 +135,7 @@ def _score(instance: str, attributes: Mapping[str, str]) -> int:
 
 def attributes_of(instance: str) -> tuple[str, ...]:
     """The names of the node attributes that an instance's agent sets: they go when it is stopped there."""
-    return (*promotion_score(instance, None), *(f"{prefix}{instance}" for prefix in (STATE, READS, WRITES, SEED)))
+    return (
+        *promotion_score(instance, None),
+        *(f"{prefix}{instance}" for prefix in (STATE, READS, WRITES, SEED, SAVED)),
+    )

@@ -87,6 +87,10 @@ class Notice:
         """Whether a member was heard and is not any more."""
         return (self._hearing.silent_s(node) or 0.0) >= SUSPECT_S
 
+    def hears(self, node: str) -> bool:
+        """Whether a member's heartbeats come."""
+        return self._hearing.silent_s(node) is not None and not self.suspects(node)
+
     def answers(self, node: str) -> bool:
         """Whether a member's hamgrd may answer if it is asked something: False when it was heard, is not any more, and
         has met a question of just now with silence."""

@@ -42,6 +42,7 @@ def test_a_replica_that_has_diverged_serves_nobody_until_it_is_seeded_anew(stage
     stage.ask(f"INSERT INTO {Writer.TABLE} (number, server) VALUES (-1, 'stray')", master=False)
     stage.wait(lambda: "it has transactions that" in stage.state(name), PATIENCE_S, "the stray row to be told of")
     stage.wait(lambda: "hamgr.io/reads" not in stage.instance(master=False)["metadata"]["labels"], 20, "no reads")
+    stage.wait(lambda: any("hamgr-saved/diverged-" in event.text for event in stage.events()), 60, "the ledger")
     stage.order("reseed", name)
     stage.wait_until_alike()
     assert stage.instance(master=False)["metadata"]["uid"] != replica["uid"]

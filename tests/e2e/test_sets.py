@@ -5,6 +5,7 @@ Its agent is one of the tests (`fixtures/kvset`): what is shown here is hamgr's 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -141,6 +142,27 @@ def test_a_switchover_by_order(kvs: LiveSet) -> None:
     overrides = kvs.live.store.get("state/overrides")
     assert overrides is not None
     assert (overrides.value["locations"], overrides.value["orders"]) == ([], [])
+    logs = "".join(log.read_text() for log in kvs.live.sandbox.layout.nodes.glob("*/logs/hamgrd.log"))
+    assert re.search(rf"promote_resource\W+{other}\W+promote_uname\W+{there}\W", logs)
+
+
+def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
+    (there,) = (node for role, node in kvs.instances().values() if role == "Unpromoted")
+    pods = {name: kvs.uid(name) for name in kvs.instances()}
+    with kvs.writing("role"):
+        done = kvs.live.hamgr("move", "set", there, "--promoted")
+        assert done.returncode == 0, done.stderr
+        kvs.live.wait(lambda: kvs.promoted()[1] == there and kvs.whole())
+    kvs.live.hamgr("clear", "set")
+    assert {name: kvs.uid(name) for name in pods} == pods
+
+
+def test_a_reloadable_parameter_restarts_nobody(kvs: LiveSet) -> None:
+    pods = {name: kvs.uid(name) for name in kvs.instances()}
+    kvs.live.apply(cluster_file(grace_s=11))
+    kvs.live.wait(lambda: all(f"reload-agent of {name}" in kvs.live.hamgr("events").stdout for name in pods))
+    kvs.await_whole()
+    assert {name: kvs.uid(name) for name in pods} == pods
 
 
 def test_a_changed_template_never_stops_all_instances(kvs: LiveSet) -> None:

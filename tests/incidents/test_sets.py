@@ -22,6 +22,8 @@ from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.examples import REPLICATED, REPLICATED_THREE
 from hamgr_sandbox.node.containers import kill_container
+from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
+from hamgr_sandbox.processes import ProcessId
 
 from hamgr.kube.objects import uid_of
 
@@ -42,7 +44,7 @@ class Incident:
 
     name: str
     strike: Callable[[SetCluster], None]
-    told: str = ""
+    told: str | None = None
     stays: bool | None = None
     cuts_off: bool = False  # a client beside the old master goes on writing
 
@@ -97,6 +99,7 @@ def _behind_s(stage: SetCluster) -> int:
 def _lagging(stage: SetCluster) -> None:
     dump = _dump(stage)
     stage.wait(lambda: _behind_s(stage) >= LAG_S, LAG_S + 30, "the replica to lag")
+    assert [uid_of(pod) for pod in stage.pods("hamgr.io/reads=yes")] == [uid_of(stage.active_pod())]
     node = _host(stage.instance(master=True))
     stage.sandbox.crash(node)
     stage.later(30, lambda: (dump.close(), stage.sandbox.start(node)))  # type: ignore[func-returns-value]
@@ -122,6 +125,36 @@ def _master_and_replica(stage: SetCluster) -> None:
     _hosts_crash(stage, [_host(stage.instance(master=True)), _host(stage.instance(master=False))])
 
 
+def _master_and_best_replica(stage: SetCluster) -> None:
+    best, other = stage.replicas()
+    hosts = [_host(stage.instance(master=True)), _host(best)]
+    _signal(stage, other, signal.SIGSTOP)
+    time.sleep(1)
+    _hosts_crash(stage, hosts)
+    _signal(stage, other, signal.SIGKILL)  # with what has come for it meanwhile
+
+
+def _drained(stage: SetCluster) -> None:
+    """As `kubectl drain` begins."""
+    node = _host(stage.instance(master=True))
+    stage.request("patch", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
+    stage.wait(lambda: any(_host(pod) != node for pod in stage.pods("hamgr.io/role=active")), 60, "the role to move")
+    stage.request("patch", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": False}})
+
+
+def _false_alarm(stage: SetCluster) -> None:
+    """Nothing on the master's host answers any more, but for the master."""
+    host, since = stage.sandbox.host(_host(stage.instance(master=True))), len(stage.events())
+    silent = [ProcessId.of(host.service(name)) for name in (HAMGRD, NODE_AGENT)]
+    for each in silent:
+        each.send(signal.SIGSTOP)
+    try:
+        stage.wait(lambda: any(event.code == "witnessed" for event in stage.events()[since:]), 30, "the replica's word")
+    finally:
+        for each in silent:
+            each.send(signal.SIGCONT)
+
+
 def _all_hosts(stage: SetCluster) -> None:
     _hosts_crash(stage, stage.sandbox.node_names)
 
@@ -131,6 +164,7 @@ def _stalled_switchover(stage: SetCluster) -> None:
     try:
         with pytest.raises(NotInTime, match="switchover"):
             stage.order("switchover", "mariadb-set", "--timeout", "3")
+        assert stage.query("SELECT @@read_only") == [(0,)], "it is not undone when the command has given up"
     finally:
         dump.close()
 
@@ -176,13 +210,13 @@ def _replica_away(stage: SetCluster) -> None:
 def _large_copy(stage: SetCluster) -> None:
     """A replica's data is replaced by a copy of 200 MB."""
     stage.ask(f"CREATE TABLE IF NOT EXISTS {FILLER} (id INT AUTO_INCREMENT PRIMARY KEY, text LONGBLOB)", master=True)
-    for _ in range(FILLER_MB):
+    for _ in range(FILLER_MB - stage.ask(f"SELECT COUNT(*) FROM {FILLER}", master=True)[0][0]):
         stage.ask(f"INSERT INTO {FILLER} (text) VALUES (REPEAT(MD5(RAND()), 32768))", master=True)
     replica = stage.instance(master=False)
     stage.order("reseed", f"mariadb:{replica['metadata']['labels']['hamgr.io/instance']}")
-    stage.wait(lambda: stage.quiet() and uid_of(stage.instance(master=False)) != uid_of(replica), 200, "the copy")
-    sums = [stage.ask(f"CHECKSUM TABLE {FILLER}", master=master) for master in (True, False)]
-    assert sums[0] == sums[1]
+    stage.wait(lambda: stage.quiet() and uid_of(replica) not in map(uid_of, stage.pods()), 200, "the copy")
+    pods = [stage.active_pod(), *stage.replicas()]
+    assert len({stage.ask_pod(pod, f"CHECKSUM TABLE {FILLER}")[0] for pod in pods}) == 1
 
 
 def _new_template(stage: SetCluster) -> None:
@@ -199,14 +233,17 @@ def _new_template(stage: SetCluster) -> None:
     stage.wait(lambda: stage.quiet() and done(), 200, "each instance to have the new template")
 
 
+_ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
 PAIR = (
-    Incident("replica a minute behind when the master's host crashes", _lagging, stays=True),
-    Incident("master acknowledges alone when its host crashes", _alone_before, stays=True),
+    Incident("false alarm about the master's host", _false_alarm, "still sends to", stays=True),
+    Incident("master's node cordoned", _drained, "has written", stays=False),
+    Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
+    Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
     Incident("all hosts crash at once", _all_hosts),
-    Incident("target of a switchover stalls", _stalled_switchover, stays=True),
-    Incident("master frozen, replaced, thawed", _frozen, cuts_off=True),
-    Incident("kubelet restarts the old master", _started_by_the_kubelet, cuts_off=True),
+    Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
+    Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
+    Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),
@@ -215,7 +252,8 @@ PAIR = (
 )
 THREE = (
     Incident("new template for three", _new_template),
-    Incident("master's and a replica's host of three crash together", _master_and_replica),
+    Incident("master's and best replica's host of three crash together", _master_and_best_replica),
+    Incident(f"one of three seeded with {FILLER_MB} MB", _large_copy, stays=True),
 )
 
 
@@ -260,4 +298,4 @@ def _played(stage: SetCluster, incident: Incident, number: int) -> None:
     stage.wait_until_alike()
     now = stage.instance(master=True)["metadata"]["labels"]["hamgr.io/instance"]
     assert incident.stays is None or (now == before) is incident.stays, told
-    assert incident.told in told, told
+    assert incident.told is None or incident.told in told, told

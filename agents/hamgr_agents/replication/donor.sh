@@ -1,4 +1,5 @@
 # Runs beside the server of an instance and gives other instances a copy of its data, when they know the password.
+# For hamgr it keeps the divergence ledger (sidecar.py). HAMGR_LOG: base name of the binary log.
 # Variables: HAMGR_DATA (the data directory), HAMGR_PASSWORDS (files with the password, `replica`, and with that of
 # HAMGR_USER, `admin`: they change with their Secrets), HAMGR_LISTEN (port), HAMGR_HOST, HAMGR_PORT and HAMGR_USER (how the
 # server is asked), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
@@ -15,10 +16,40 @@ password() { # with the line's end that it may have; and a mark behind that, or 
 key=$(password replica)
 nonce=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
 printf '%s\n' "$nonce"
-read -r answer
+read -r answer asked name state
 if [ "$answer" != "$(printf %s "$nonce${key%.}$nonce" | sha256sum | cut -d' ' -f1)" ]; then
     echo 'hamgr: somebody who does not know the password has asked for a copy' >&2
     exit 1
+fi
+beyond() { # the transactions of the binary log that a server with this gtid_binlog_state has never had
+    { mariadb-binlog --verbose "$HAMGR_DATA/$HAMGR_LOG".[0-9]* || : >"$failed"; } | awk -v state="$1" '
+        BEGIN { keep = 1; for (n = split(state, all, ","); n; n--) { split(all[n], g, "-"); had[g[1], g[2]] = g[3] } }
+        /^#[0-9].*\tGTID [0-9]/ { split(substr($0, index($0, "\tGTID ") + 6), g, "[- ]"); keep = g[3] + 0 > had[g[1], g[2]] + 0 }
+        /^DELIMITER ;$/ { keep = 1 }
+        keep'
+}
+if [ -n "$asked" ]; then
+    case $name in '' | *[!a-z0-9-]*) exit 1 ;; esac
+    file=$HAMGR_DATA/hamgr-saved/$name.sql
+    failed=$HAMGR_RUN/failed-$name
+    if [ -e "$file" ]; then
+        awk '/^#[0-9].*\tGTID [0-9]/ { sub(/.*\tGTID /, ""); if (++count <= 10) gtids = gtids " " $1 }
+            /^#[0-9].*\tTable_map: / { sub(/.*\tTable_map: /, ""); if (!seen[$1]++) tables = tables " " $1 }
+            END { print count + 0; print gtids; print tables }' "$file"
+    elif [ -e "$failed" ]; then # not again and again: it may be what fills the disk
+        echo failed
+    elif [ "$asked" = save ]; then # in the background and one at a time: it reads all of the log
+        (
+            mkdir "$HAMGR_RUN/saving" 2>/dev/null || exit 0
+            mkdir -p "${file%/*}" && beyond "$state" >"$file.new" && [ ! -e "$failed" ] && sync "$file.new" &&
+                mv "$file.new" "$file" || { rm -f "$file.new"; : >"$failed"; }
+            rmdir "$HAMGR_RUN/saving"
+        ) </dev/null >/dev/null &
+        echo saving
+    else
+        echo 0
+    fi
+    exit 0
 fi
 MYSQL_PWD=$(password admin)
 export MYSQL_PWD="${MYSQL_PWD%.}"

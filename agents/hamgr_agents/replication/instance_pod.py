@@ -81,20 +81,25 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         arguments += certificate_arguments(CERTIFICATES)
     main["args"] = [*(main.get("args") or []), *arguments]
     common = {key: main[key] for key in _KEPT if key in main}
+    variables = [
+        {"name": "HAMGR_DATA", "value": data},
+        {"name": "HAMGR_LOG", "value": server.log},
+        {"name": "HAMGR_HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
+        {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
+        {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
+    ]
     prepare = {
         **common,
         "name": PREPARE,
         "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *arguments],
         "env": [
-            {"name": "HAMGR_DATA", "value": data},
-            {"name": "HAMGR_LOG", "value": server.log},
+            *variables,
             {"name": REPLACED, "value": instance.replaced},
             {"name": "HAMGR_SEED", "value": instance.seed},
             {
                 "name": "HAMGR_DONORS",
                 "valueFrom": {"fieldRef": {"fieldPath": f"metadata.annotations['{ANNOTATION_DONORS}']"}},
             },
-            {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
             server.replica.variable("HAMGR_KEY"),
         ],
     }
@@ -103,10 +108,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         "name": DONOR,
         "command": ["sh", "-c", _script("donor.sh")],
         "env": [
-            {"name": "HAMGR_DATA", "value": data},
-            {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
-            {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
-            {"name": "HAMGR_HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
+            *variables,
             {"name": "HAMGR_PORT", "value": str(server.port)},
             {"name": "HAMGR_USER", "value": server.admin.user},
             {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS},

@@ -2,13 +2,17 @@
 # container alone. Arguments: those of the server. Variables: HAMGR_DATA (the data directory), HAMGR_LOG (base name of
 # the binary log), HAMGR_REPLACED (the failover by which this instance ceased to be the master, TERM@POSITION),
 # HAMGR_SEED (why the data is to be replaced by a copy: a name, empty for new volumes alone), HAMGR_DONORS (who gives one,
-# HOST:PORT ...), HAMGR_KEY (their password), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
+# HOST:PORT ...), HAMGR_KEY (their password), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
+# HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
 incoming=$data/hamgr-incoming
 run=$(mktemp -d)
 child=
+tellers=
+# shellcheck disable=SC2086
+trap '[ -z "$tellers" ] || kill $tellers 2>/dev/null || :' EXIT
 trap '[ -z "$child" ] || kill "$child"; exit 143' TERM INT
 
 say() { printf 'hamgr: %s\n' "$*" >&2; }
@@ -108,7 +112,32 @@ END
         from="$from,cert=$HAMGR_TLS/tls.crt,key=$HAMGR_TLS/tls.key"
     fi
     long socat -T60 "$from" "EXEC:sh $run/receive" || return 1
-    cat "$incoming"/*_binlog_info >/dev/null 2>&1 # written last: without it the stream has broken off
+    cat "$incoming"/*_binlog_info >/dev/null 2>&1 || return 1 # written last: without it the stream has broken off
+    is_whole || {
+        say "the copy from $1 is empty, or lacks what its donor had before ($(cat "$incoming/hamgr-state"))"
+        return 1
+    }
+}
+
+is_whole() { # whether the copy has data, and in each domain has come as far as its donor had when it was asked
+    [ -d "$incoming/mysql" ] || return 1
+    for each in $(tr , ' ' <"$incoming/hamgr-state"); do
+        has=$(cut -f3 "$incoming"/*_binlog_info | tr , '\n' | sed -n "s/^${each%%-*}-[0-9]*-//p")
+        [ "${has:-0}" -ge "${each##*-}" ] || return 1
+    done
+}
+
+tell_progress() { # to whoever connects: the phase, and how many MiB there are
+    [ -n "${HAMGR_LISTEN:-}" ] || return 0
+    while sleep 2; do
+        phase=receiving
+        [ ! -e "$run/log" ] || phase=preparing
+        echo "$phase $(du -sm "$incoming" | cut -f1)" >"$run/progress.new" && mv "$run/progress.new" "$run/progress"
+    done >/dev/null 2>&1 &
+    tellers=$!
+    case $HAMGR_HOST in *:*) family=-6 ;; *) family=-4 ;; esac
+    socat $family -U "TCP-LISTEN:$HAMGR_LISTEN,reuseaddr,fork,max-children=2" "OPEN:$run/progress" >/dev/null 2>&1 &
+    tellers="$tellers $!"
 }
 
 positions() { # the statements that give a copy its place in the replication
@@ -123,6 +152,7 @@ positions() { # the statements that give a copy its place in the replication
 
 seed() {
     if [ ! -e "$incoming/hamgr-complete" ]; then
+        tell_progress
         for donor in $HAMGR_DONORS none; do
             [ "$donor" != none ] || {
                 say "nobody gives a copy of the data (asked: ${HAMGR_DONORS:-nobody})"

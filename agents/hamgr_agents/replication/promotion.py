@@ -24,7 +24,7 @@ from hamgr_agents.replication.steps import (
     stop_receiving,
 )
 from hamgr_agents.replication.view import Seen, look, replication
-from hamgr_agents.sql import Session, is_silence, writing
+from hamgr_agents.sql import Session, end_late_session, is_silence, writing
 
 _SLICE_S = 0.5
 _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tried
@@ -65,6 +65,7 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     master, patient = record.master, patient or bool(accepted_by)
     if master is not None and not group.has_its_disk(record, master):
         record, master, patient = replace(record, master=_FORMER), None, True
+    _end_late_sessions(group, [number for number in group.others() if number != master])
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
@@ -75,6 +76,22 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
             if master is not None and asked is not None and (last := asked.result()) is not None:
                 return _take_over(group, session, master, last, until)
             return _succeed(group, session, record, until, accepted_by, patient=patient)
+
+
+def _briefly(group: Group, number: int) -> Session:
+    """With another instance, while writes may wait. Raises Away, and what sessions raise."""
+    login = group.locate(number)
+    return Session(replace(login, bound_s=min(login.bound_s, _OTHERS_S)))
+
+
+def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
+    """On those of these instances that answer: no statement of an earlier leader is to come after ours."""
+
+    def end(number: int) -> None:
+        with _briefly(group, number) as session:
+            end_late_session(session, group.admit)
+
+    each_at_once(end, [number for number in numbers if number not in group.lost])
 
 
 def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
@@ -92,8 +109,7 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
     """
 
     def ask(number: int) -> Seen:
-        login = group.locate(number)
-        with Session(replace(login, bound_s=min(login.bound_s, _OTHERS_S))) as session:
+        with _briefly(group, number) as session:
             return look(session)
 
     has = highest((own.written, own.applied))
@@ -115,7 +131,8 @@ def _last_of(group: Group, master: int) -> Seen | None:
     """What is to be seen of a master that answers and takes no writes; None: it does not answer. Raises Refused."""
     name = group.name(master)
     try:
-        with Session(group.locate(master)) as session:
+        # As a writer: an earlier leader that froze while it promoted that one would open it when it thaws.
+        with writing(group.locate(master), group.admit, _TURN_S) as session:
             seen = look(session)
     except Away:
         return None
@@ -221,7 +238,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
 
     Whatever became of the old master: it gets no acknowledgement from here any more, also one that was only frozen.
     """
-    stop_receiving(session)
+    stop_receiving(session, master_lost=True)
     unapplied = None
     try:
         rescue(session, wait_s, sure=number in record.armed)
@@ -245,6 +262,21 @@ def _why_not(seen: Seen) -> str:
     return seen.of_its_own()
 
 
+def check_successor(group: Group, number: int) -> None:
+    """Before a switchover ends any client: raises Refused unless that instance could take over soon."""
+    try:
+        with _briefly(group, number) as session:
+            seen = look(session)
+    except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
+        why = f"it does not answer ({said(error)})"
+    else:
+        behind_s = (seen.replication.behind_s if seen.replication else None) or 0.0
+        lag_s = group.terms.lag_s
+        why = _why_not(seen) or (f"it is more than {lag_s:g} s behind (max_lag)" if behind_s > lag_s else "")
+    if why:
+        raise Refused(f"{group.names[group.me]} goes on as the master, {group.name(number)} cannot take over: {why}")
+
+
 def demote(group: Group, until: float, *, handover_s: float | None, stops: bool = False) -> None:
     """Take no writes any more, and have no client left. handover_s: of a switchover, how long the whole may take.
 
@@ -253,6 +285,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
 
     Raises Refused when it takes writes as before, and what sessions raise.
     """
+    _end_late_sessions(group, group.others())
     with writing(group.locate(group.me), group.admit, left(until)) as session:
         seen = look(session)
         if seen.read_only:

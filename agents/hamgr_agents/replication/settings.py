@@ -26,7 +26,7 @@ def server_arguments(number: int, *, log: str = "mysql-bin", threads: int = 4) -
         "sync-relay-log": 1,  # without it an acknowledgement comes before the disk has it
         "slave-parallel-threads": threads,
         "slave-parallel-mode": "optimistic",
-        "slave-net-timeout": 2,
+        "slave-net-timeout": 4,  # a dead master is noticed before: who is connecting anew takes a second to stop
         "rpl-semi-sync-master-enabled": 0,
         # Always: a replica without it skips what it wrote itself as a master and has to get back after a failover.
         "rpl-semi-sync-slave-enabled": 1,

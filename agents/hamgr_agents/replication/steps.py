@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import itertools
 import time
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from hamgr_agents.replication.gtid import Position, highest, position
-from hamgr_agents.replication.view import Replication, replication
+from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, unlogged
 
 _LOCKED_OUT = 1205  # ER_LOCK_WAIT_TIMEOUT
@@ -20,6 +21,7 @@ _NO_SUCH_THREAD = 1094
 _NO_SUCH_QUERY = 1957
 _NO_MASTER_INFO = 1201
 _PAUSE_S = 0.01
+_PARTING_S = 0.05
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
 
@@ -47,15 +49,20 @@ class Source:
     ca: str = ""
 
 
-def stop_receiving(session: Session) -> None:
+def stop_receiving(session: Session, *, master_lost: bool = False) -> None:
     """From now on nothing is acknowledged to the master. What was received is still being applied.
 
-    Of a master that does not answer it takes over a second: better begun while that one is being fenced.
+    master_lost: it will hardly answer. A receiving thread that ends connects to its master once more, and waits a
+    second for it, unless the signal of a STOP SLAVE interrupts that. So it is killed first, and stopped while it waits.
     """
     now = replication(session)
-    if now is not None and now.io != "No":
-        with session.patience(_SILENT_MASTER_S):
-            session.run("STOP SLAVE IO_THREAD")
+    if now is None or now.io == "No":
+        return
+    if master_lost:
+        _kill(session, _threads(session, "command = 'Slave_IO'"))
+        time.sleep(_PARTING_S)
+    with session.patience(_SILENT_MASTER_S):
+        session.run("STOP SLAVE IO_THREAD")
 
 
 def follow(session: Session, source: Source) -> None:
@@ -78,7 +85,7 @@ def follow(session: Session, source: Source) -> None:
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
     to = (
         "CHANGE MASTER TO MASTER_HOST = %s, MASTER_PORT = %s, MASTER_USER = %s, MASTER_PASSWORD = %s, "
-        "MASTER_CONNECT_RETRY = 1, MASTER_HEARTBEAT_PERIOD = 1, MASTER_USE_GTID = slave_pos" + tls
+        "MASTER_CONNECT_RETRY = 1, MASTER_USE_GTID = slave_pos" + tls
     )
     told = (source.host, source.port, source.user, source.password, *([source.ca] if source.ca else []))
     try:
@@ -89,7 +96,8 @@ def follow(session: Session, source: Source) -> None:
         # Its host crashed before the disk had the files that say whom it follows: they are empty, and only in the way.
         session.run("RESET SLAVE ALL")
         session.run(to, *told)
-    session.run("CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1")
+    # The period last: each CHANGE MASTER that does not name it sets it back.
+    session.run(f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
     session.run("START SLAVE")
 
 
@@ -195,17 +203,26 @@ def end_clients(session: Session) -> set[int]:
     """End the connections of clients; their numbers. KILL CONNECTION: after KILL QUERY a client whose commit waits for
     an acknowledgement would be told that it was acknowledged. SOFT: or the wait itself ends, which one commit does for
     all that are committed together with it, and their clients would be told so."""
-    found = session.rows(
-        "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND command NOT IN "
+    numbers = _threads(
+        session,
+        "id <> CONNECTION_ID() AND command NOT IN "
         "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
-        "AND user NOT IN ('system user', 'event_scheduler')"
+        "AND user NOT IN ('system user', 'event_scheduler')",
     )
-    numbers = {int(number) for (number,) in found}
+    _kill(session, numbers)
+    return numbers
+
+
+def _threads(session: Session, condition: str) -> set[int]:
+    found = session.rows(f"SELECT id FROM information_schema.processlist WHERE {condition}")
+    return {int(number) for (number,) in found}
+
+
+def _kill(session: Session, numbers: Collection[int]) -> None:
     if numbers:  # in one statement: writes wait meanwhile, and the gate is asked for each
         ends = "".join(f"KILL SOFT CONNECTION {number}; " for number in numbers)
         gone = f"DECLARE CONTINUE HANDLER FOR {_NO_SUCH_THREAD} BEGIN END; "
         session.run(f"BEGIN NOT ATOMIC {gone}{ends}END")
-    return numbers
 
 
 def read_certificates(session: Session) -> None:

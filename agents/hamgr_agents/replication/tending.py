@@ -57,7 +57,7 @@ class State:
 
     apart: its own transactions, which the master never had; empty: none. fit: it may be promoted by choice. writes: of
     the master, why they wait; empty: they do not. stranded: it has nothing of its own and cannot get on from the
-    master's binary log: what is left is a copy of the data.
+    master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
     """
 
     told: str = ""
@@ -67,6 +67,7 @@ class State:
     apart: Writers = field(default_factory=Writers)
     writes: str = ""
     stranded: bool = False
+    masters: Writers = field(default_factory=Writers)
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -224,7 +225,7 @@ def tend_replica(group: Group, since: Since) -> State:
     if record.master in group.lost:
         if seen.replication is not None and seen.replication.io != "No":
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
-                stop_receiving(session)
+                stop_receiving(session, master_lost=True)
         return _state(group, record, seen, since, "the master's node is lost")
     try:
         master = _look_at(group, record.master)
@@ -235,10 +236,10 @@ def tend_replica(group: Group, since: Since) -> State:
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
     if apart := seen.state.beyond(master.state) or record.astray(group.me, seen.state):
-        return _diverged(group, record, apart)
+        return _diverged(group, record, apart, master.state)
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):
-            return replace(_diverged(group, record, seen.state), told=f"kept out: {trouble}")
+            return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
         told = f"cannot get on from the master's binary log: {trouble}"
         return State(told, told, broken=True, stranded=not master.read_only)
     if not master.read_only and not _follows(group, record, seen.replication):
@@ -251,10 +252,10 @@ def tend_replica(group: Group, since: Since) -> State:
     return _state(group, record, seen, since, "")
 
 
-def _diverged(group: Group, record: SetRecord, apart: Writers) -> State:
+def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
     master = group.names.get(record.master or 0, "the master")
     told = f"kept out: it has transactions that {master} never had, up to {apart}"
-    return State(told, "it has diverged from the master", broken=True, apart=apart)
+    return State(told, "it has diverged from the master", broken=True, apart=apart, masters=masters)
 
 
 def _ends_here(group: Group, master: int, now: Replication | None, since: Since) -> str:

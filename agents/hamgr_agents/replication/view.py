@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, position, writers
 from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session
+
+HEARTBEAT_S = 0.25
+"""How often a master that has nothing to send tells its replicas so."""
+_GLANCE_S = 0.1
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +90,24 @@ def replication(session: Session) -> Replication | None:
     """How this server follows another one; None: it follows nobody."""
     rows = session.named("SHOW SLAVE STATUS")
     return _replication(rows[0]) if rows else None
+
+
+def still_receives(session: Session, master: str, port: int, within_s: float = 2 * HEARTBEAT_S) -> bool:
+    """Whether a transaction or a heartbeat comes from that master from now on. That the receiving thread runs says
+    nothing: it does so until slave_net_timeout is over."""
+
+    def progress() -> object:
+        for row in session.named("SHOW ALL SLAVES STATUS"):
+            if (row["Master_Host"], int(row["Master_Port"]), row["Slave_IO_Running"]) == (master, port, "Yes"):
+                return row["Master_Log_File"], row["Read_Master_Log_Pos"], row["Slave_received_heartbeats"]
+        return None
+
+    now = first = progress()
+    until = time.monotonic() + within_s
+    while now is not None and now == first and time.monotonic() < until:
+        time.sleep(_GLANCE_S)
+        now = progress()
+    return now is not None and now != first
 
 
 def _replication(row: Mapping[str, Any]) -> Replication:

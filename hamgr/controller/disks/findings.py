@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
+from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib
 from hamgr.controller.disks.claims import Claim, listed, shared_claims
 from hamgr.controller.disks.workloads import Source
@@ -44,7 +45,7 @@ def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) ->
 
 
 def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]) -> Iterator[Finding]:
-    """Workloads that lend their template and make pods of their own. lenders: by resource."""
+    """Workloads that lend their template and make pods of their own, or may delete claims. lenders: by resource."""
     for resource, source in lenders.items():
         found = workloads.get(source)
         if found is None:
@@ -57,6 +58,9 @@ def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj
                 f"its own: {before_scaling(found)}`kubectl -n {source[0]} scale {source[1]} --replicas=0`, and keep "
                 "autoscalers off it"
             )
+            yield Finding("busy-workload", text, resource=resource)
+        elif number_of(resource) is not None and (first := before_scaling(found)):
+            text = f"{source[1]} in namespace {source[0]} lends its template to a set: {first}{resource} keeps its data"
             yield Finding("busy-workload", text, resource=resource)
 
 

@@ -23,7 +23,7 @@ from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
-from hamgr.executor.sets import READS, SEED, STATE, WRITES, attributes_of, is_in_step
+from hamgr.executor.sets import READS, SAVED, SEED, STATE, WRITES, attributes_of, is_in_step
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
@@ -184,12 +184,15 @@ class OperationResults:
             return
         self._cluster_state.set_state(history.set_attributes(before, new))
         state, name = self._cluster_state.state(result.op.node), result.op.name
+        if saved := new.get(f"{SAVED}{name}"):
+            text = f"{name} on {result.op.node} had what the set went on without: {saved}"
+            self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)
         if not history.is_outdated(state, name):  # else it is about to be started again, by such an order maybe
             if why := new.get(f"{SEED}{name}"):
                 seed_anew(self._parts, name, result.op.node, "hamgr", why)
             elif is_in_step(name, state.attributes):
                 self._set_overrides(self._cluster_state.overrides.in_step(name))
-        if any(not each.startswith((STATE, READS, WRITES, SEED)) for each in new):
+        if any(not each.startswith((STATE, READS, WRITES, SEED, SAVED)) for each in new):
             self._transitions.reschedule(f"{result.op.name} has new attributes on {result.op.node}")
 
     def _end_orders(self, instance: str, node: str) -> None:

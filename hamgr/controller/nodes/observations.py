@@ -167,6 +167,10 @@ class NodeObservations:
             signs.append((beat_s, "its hamgrd's heartbeat"))
         return min(signs, default=None)
 
+    def is_heard(self, node: str) -> bool:
+        """Whether the node is a member, and its heartbeats come."""
+        return node in self.members and self._notice is not None and self._notice.hears(node)
+
     def late_s(self, node: str) -> float | None:
         """For how long a node without hamgrd has been late to renew its Lease; None: it is not, or has a hamgrd."""
         age_s = None if self._leases is None else self._leases.age_s(node)

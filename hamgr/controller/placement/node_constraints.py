@@ -2,12 +2,13 @@
 
 A resource that waits for an object is started nowhere before that is there; a cordoned node is not started on while
 another can. They are recorded, so that the next leader and `hamgr simulate --live` see the same, and they hold for
-starts alone: an instance that runs well stays where it is. Pure.
+starts alone: an instance that runs well stays where it is. Only the promoted role leaves a cordoned node, which is
+how `kubectl drain` begins. Pure.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import lru_cache
@@ -17,9 +18,11 @@ import yaml
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Location, NodeState, OpRecord, Primitive, Resource
+from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource
+from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.tree import primitives, tree
+from hamgr.controller.tree import is_unique, primitives, tree
+from hamgr.executor.sets import is_in_step
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
 
@@ -29,6 +32,7 @@ CORDONED = "cordoned"
 TAINTED = "tainted"
 ABSENT = "absent"
 _SOFT = (CORDONED, TAINTED, ABSENT)
+_ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 _KEEPS_OFF = ("NoSchedule", "NoExecute")
 _NOT_ASKED = (
@@ -63,7 +67,7 @@ class NodeRule:
         return f"{self.code}-{self.resource}-on-{self.node}"
 
 
-def located(cib: Cib, rules: Iterable[NodeRule]) -> Cib:
+def located(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
     """The configuration with a location of score -INFINITY for each rule, save where the resource runs well."""
     nodes = [node.name for node in cib.nodes]
     states = {state.name: state for state in cib.node_states}
@@ -76,7 +80,27 @@ def located(cib: Cib, rules: Iterable[NodeRule]) -> Cib:
         for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
         if not _runs_well(states.get(one.node), leaves[one.resource])
     ]
+    for top in cib.resources if rules else ():
+        if isinstance(top, Clone) and is_unique(top):
+            cordoned = {rule.node for rule in rules if rule.code == CORDONED and rule.resource == top.id}
+            added += _promoted_elsewhere(top, cordoned, cib.node_states)
     return replace(cib, constraints=(*cib.constraints, *added)) if added else cib
+
+
+def _promoted_elsewhere(clone: Clone, cordoned: Collection[str], states: Sequence[NodeState]) -> list[Location]:
+    """While a set has an instance on a cordoned node, the promoted role prefers the others that could have it at once.
+
+    A preference for them, not a ban: where none of them can, the set keeps its master.
+    """
+    ids = {leaf.id for leaf in _leaves(clone)}
+    found = [(state, e.id, role_of(e)) for state in states for e in state.resources if base_of(e.id) in ids]
+    if not any(state.name in cordoned and role != STOPPED for state, _, role in found):
+        return []
+    able = {state.name for state, name, role in found if role == PROMOTED or is_in_step(name, state.attributes)}
+    return [
+        Location(f"{CORDONED}-{clone.id}-promoted-on-{node}", clone.id, node=node, score=_ELSEWHERE, role=PROMOTED)
+        for node in sorted(able.difference(cordoned))
+    ]
 
 
 def is_ours(constraint_id: str) -> bool:

@@ -6,8 +6,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import Limits, MembershipState, NodeView, judge_all
+from hamgr.controller.nodes.membership import UP, Limits, MembershipState, NodeView, judge_all
 from hamgr.controller.parts import Parts
+from hamgr.controller.round.witnesses import Witnesses
 from hamgr.fencer.level_table import spec_of
 
 _ASK_AGAIN_S = 1.0
@@ -25,6 +26,7 @@ class NodeMonitor:
         self._lease_age_s = parts.settings.lease_age_s
         self._clock = parts.clock
         self._settled = settled
+        self._witnesses = Witnesses(parts)
         self._began = parts.clock()
         self._down_since: dict[str, float] = {}  # node that is lost or fenced: monotonic seconds
 
@@ -37,7 +39,13 @@ class NodeMonitor:
         cleared = {name for name in returning if self._fences.cleared(name)}
         observations = {name: self._view(name, len(names) - 1, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
-        return judge_all(self._cluster_state.memberships, observations, limits)
+        memberships = self._cluster_state.memberships
+        self._witnesses.ask([n for n in names if memberships.get(n) in UP and not self._observations.is_heard(n)])
+        return {
+            node: (before, now)
+            for node, (before, now) in judge_all(memberships, observations, limits).items()
+            if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
+        }
 
     def note_down(self, node: str) -> None:
         """The node is lost or fenced from now on."""

@@ -218,3 +218,10 @@ def test_a_disk_of_many_writers_may_be_shared() -> None:
     assert list(shared_disks(LENT, SET, with_modes("ReadWriteMany"), [])) == []
     assert list(shared_disks(LENT, SET, {}, [])) == [], "a claim that does not exist"
     assert list(shared_disks(LENT, {}, with_modes("ReadWriteOnce"), [])) == [], "the workload was not read yet"
+
+
+def test_a_set_whose_statefulset_deletes_claims_is_told_of_before_it_has_to_fail_over() -> None:
+    source = ("default", "statefulset/db")
+    spec = {"replicas": 0, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
+    (found,) = busy_workloads({"db:0": source}, {source: {"spec": spec}})
+    assert "whenScaled to Retain" in found.text

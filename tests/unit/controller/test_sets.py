@@ -19,6 +19,7 @@ from hamgr.cib.scores import INFINITY
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.fencing.targets import PodTarget
+from hamgr.controller.placement.node_constraints import CORDONED, NodeRule, located
 from hamgr.controller.placement.spread import spread
 from hamgr.controller.requests import sets
 from hamgr.controller.requests.orders import doing
@@ -32,9 +33,10 @@ from hamgr.controller.tree import Configured
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
-from hamgr.executor.sets import PROMOTED, SEED, UNPROMOTED, Peer
+from hamgr.executor.sets import PROMOTED, SAVED, SEED, UNPROMOTED, WITNESS, Peer
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
+from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
 REGISTRY = Registry()
@@ -694,3 +696,76 @@ def test_a_fence_of_an_instances_pod_is_on_record_as_its_end() -> None:
     world.leader.fence_changed(ended)
     active = {entry.id for entry in world.cluster_state.state(node).resources if history.is_active(entry)}
     assert "db:1" not in active
+
+
+def master_of(world: World) -> Peer:
+    return next(peer for peer in world.parts.peers.of("db") if peer.role == PROMOTED)
+
+
+def rounds(world: World, seconds: float) -> None:
+    for _ in range(round(seconds / 0.2)):
+        world.advance(0.2)
+
+
+@pytest.fixture
+def witnessed(monkeypatch: pytest.MonkeyPatch) -> World:
+    """A set whose replicas say that they receive from the master, for as long as they run."""
+    monkeypatch.setattr(REGISTRY.get("dummy"), "other_actions", lambda: {WITNESS: None})
+    world = SetWorld.at_rest(TEXT, agents=REGISTRY)
+    rounds(world, 1)
+    return world
+
+
+def test_replicas_that_still_receive_delay_the_fence_of_the_master_and_never_veto_it(witnessed: World) -> None:
+    node = master_of(witnessed).node
+    witnessed.lose(node)
+    rounds(witnessed, 4.8)
+    assert not witnessed.fences
+    rounds(witnessed, 0.6)
+    assert [record.target.node for record in witnessed.fencer.running.values()] == [node]
+    assert [code for code, _ in witnessed.told].count("witnessed") == 1
+
+
+def test_a_master_that_is_heard_again_in_time_goes_on(witnessed: World) -> None:
+    before = master_of(witnessed)
+    for _ in range(2):
+        witnessed.lose(before.node)
+        rounds(witnessed, 3)
+        witnessed.join(before.node)
+        rounds(witnessed, 10)
+    assert (witnessed.fences, master_of(witnessed)) == ({}, before)
+
+
+def test_nothing_is_delayed_once_replicas_receive_no_more(witnessed: World) -> None:
+    witnessed.truth.clear()
+    rounds(witnessed, 1)
+    witnessed.lose(master_of(witnessed).node)
+    witnessed.advance()
+    assert witnessed.fences
+
+
+def test_nobody_speaks_for_the_node_of_a_replica(witnessed: World) -> None:
+    witnessed.lose(next(peer.node for peer in witnessed.parts.peers.of("db") if peer.role == UNPROMOTED))
+    witnessed.advance()
+    assert witnessed.fences
+
+
+@pytest.mark.parametrize(("state", "tasks"), [(None, ["demote", "promote"]), ("20 s behind", [])])
+def test_the_role_leaves_a_cordoned_node_if_a_replica_is_in_step(state: str | None, tasks: list[str]) -> None:
+    world = SetWorld.at_rest(TEXT)
+    for peer in world.parts.peers.of("db"):
+        told = {f"master-{peer.instance}": "1000"} if peer.role == PROMOTED else {f"state-{peer.instance}": state}
+        world.cluster_state.set_state(history.set_attributes(world.cluster_state.state(peer.node), told))
+    cib = located(world.cluster.cib(), [NodeRule(CORDONED, "set", master_of(world).node, "it is cordoned")])
+    done = [one.task for one in schedule(cib, 1000).actions if one.resource.startswith("db:")]
+    assert sorted(task for task in done if task not in ("monitor", "cancel")) == tasks
+
+
+def test_what_an_instance_had_alone_is_an_event_once() -> None:
+    world = SetWorld.at_rest(TEXT)
+    monitor = next(op for op in world.executor.recurring() if op.resource == "db" and op.name != promoted_in(world))
+    for _ in range(2):
+        saved = {f"{SAVED}{monitor.name}": "1 transaction (0-2-7)"}
+        world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=saved))
+    (text,) = (text for code, text in world.told if code == "diverged")
+    assert text.endswith("1 transaction (0-2-7)")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
@@ -114,3 +115,29 @@ def test_a_late_statement_opens_no_second_master(
         with Writer(made.databases[made.record.master or 0].port, at * 1_000_000) as writer:
             wait_until(lambda writer=writer: len(writer.acknowledged) > 5)  # type: ignore[misc]
     assert stood >= 4
+
+
+def test_a_late_promotion_opens_nobody_beside_a_third_server(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The next leader wrote nothing to the server that the frozen one was about to open, and left its session."""
+    made = ReplicatedSet(databases(3))
+    made.promote(0)
+    made.settle()
+    made.demote(0)
+    stands, thawed, rows = threading.Event(), threading.Event(), sql.Session.rows
+
+    def late(session: sql.Session, statement: str, *values: object) -> Any:
+        if "read_only = 0" in statement and not stands.is_set():
+            stands.set()
+            assert thawed.wait(60)
+        return rows(session, statement, *values)
+
+    monkeypatch.setattr(sql.Session, "rows", late)
+    with ThreadPoolExecutor(1) as first:
+        first.submit(made.promote, 1)
+        assert stands.wait(30)
+        monkeypatch.setattr(sql, "_TURNS", sql._Turns())  # the next leader is another process
+        made.promote(2)
+        thawed.set()
+    assert takes_writes(made) == [2]

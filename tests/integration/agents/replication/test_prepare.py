@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from fixtures.replicated_set import ReplicatedSet, Writer
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.settings import server_arguments
+from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 
 pytestmark = [
     *needs_mariadb,
@@ -65,6 +67,7 @@ def donor(
         env={
             "PATH": os.environ["PATH"],
             "HAMGR_DATA": str(database.data),
+            "HAMGR_LOG": "mysql-bin",
             "HAMGR_PASSWORDS": str(passwords),
             "HAMGR_TLS": tls,
             "HAMGR_LISTEN": str(port),
@@ -80,6 +83,11 @@ def donor(
     finally:
         process.terminate()
         process.wait(10)
+
+
+def sidecar(address: str, key: str = "follow", **tls: str) -> Sidecar:
+    host, _, port = address.rpartition(":")
+    return Sidecar(host, int(port), key, **tls)
 
 
 def written(made: ReplicatedSet, number: int, first: int = 0) -> Writer:
@@ -109,6 +117,9 @@ def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anyth
     said = prepare(made.databases[0], replaced=failover)
     assert "what this server had beyond" in said
     assert "INSERT" in (made.databases[0].data / "hamgr-saved" / "replaced-2.sql").read_text()
+    with donor(made.databases[0]) as address:
+        assert ledger_entry(sidecar(address), "replaced-2").endswith("on `app`.`t`, kept in hamgr-saved/replaced-2.sql")
+        assert ledger_entry(sidecar(address), "replaced-3") == ""
     made.databases[0].start()
     assert not position(failover.partition("@")[2]).lacks(made.look(0).written)
     made.gone = set()
@@ -157,8 +168,20 @@ def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(datab
     made.promote(0)
     made.settle()
     stray = made.databases[1]
+    made.databases[0].sql("INSERT INTO app.t VALUES (5, 5)")
+    wait_until(lambda: stray.ids() == {5})
     stray.sql("INSERT INTO app.t VALUES (-7, 7)")
-    assert made.tend(1).broken
+    state = made.tend(1)
+    assert state.broken
+    with donor(stray) as address:
+        wait_until(lambda: ledger_entry(sidecar(address), "stray", state.masters))
+        listed = ledger_entry(sidecar(address), "stray")
+        for who, name in ((sidecar(address, "wrong"), "stray"), (sidecar(address), "../stray")):
+            with pytest.raises((ValueError, OSError)):
+                ledger_entry(who, name)
+    assert listed == f"1 transaction ({state.apart}) on `app`.`t`, kept in hamgr-saved/stray.sql"
+    saved = (stray.data / "hamgr-saved" / "stray.sql").read_text()
+    assert ("@1=-7" in saved, "@1=5" in saved) == (True, False)
     stray.kill()
     stray.start()  # its present log has nothing of that
     stray.kill()
@@ -195,3 +218,46 @@ def test_a_donor_goes_by_the_passwords_that_its_secrets_have_now(databases: Data
         (master.home / "passwords" / "replica").write_text("follow")
         (master.home / "passwords" / "admin").write_text("secret")
         assert "the copy is in place" in prepare(new, donors=address, seed="order-1")
+
+
+@contextmanager
+def spoiled(folder: Path, program: str, script: str) -> Iterator[None]:
+    """A script stands in for a program, which it finds as $real."""
+    path = folder / program
+    path.write_text(f"#!/bin/sh\nreal={shutil.which(program)}\n{script}\n")
+    path.chmod(0o755)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
+        yield
+    path.unlink()
+
+
+def test_a_copy_that_is_interrupted_or_not_whole_never_counts_and_is_made_again(
+    databases: Databases, tmp_path: Path
+) -> None:
+    made = ReplicatedSet(databases(2))
+    made.promote(0)
+    made.settle()
+    written(made, 0)
+    new, port, go_on = made.databases[1], free_port(), tmp_path / "go-on"
+    new.kill()
+    with donor(made.databases[0]) as address, ThreadPoolExecutor(1) as pool:
+        stalls = f'head -c 1000000 | $real "$@"; until [ -e {go_on} ]; do sleep 0.1; done'
+        with spoiled(tmp_path, "mbstream", stalls):
+            broken = pool.submit(prepare, new, donors=address, seed="1", host="127.0.0.1", listen=str(port))
+            wait_until(lambda: copy_progress("127.0.0.1", port).endswith("MiB received") or broken.done(), 60)
+            assert not broken.done()
+            go_on.touch()
+            assert "nobody gives a copy" in str(broken.exception())
+        older = 'echo 0-1-99999 >"$HAMGR_DATA/hamgr-incoming/hamgr-state"; exec $real "$@"'
+        with spoiled(tmp_path, "mbstream", older), pytest.raises(AssertionError, match="lacks what its donor had"):
+            prepare(new, donors=address, seed="1")
+        assert (new.data / "mysql").is_dir()
+        for program, after in (("touch", "hamgr-complete"), ("touch", "hamgr-emptied"), ("cp", "positions.sql")):
+            dies = f'$real "$@"; case "$*" in *{after}) echo killed >&2; kill -KILL $PPID ;; esac'
+            with spoiled(tmp_path, program, dies), pytest.raises(AssertionError, match="killed"):
+                prepare(new, donors=address, seed="1")
+        assert "the copy is in place" in prepare(new, donors=address, seed="1")
+    new.start()
+    made.settle()
+    assert new.ids() == made.databases[0].ids()

@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pymysql
@@ -20,10 +21,10 @@ from hamgr_agents.replication import promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away
 from hamgr_agents.replication.gtid import Position
-from hamgr_agents.replication.promotion import Refused, StillApplying
+from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import State, tend_master
-from hamgr_agents.replication.view import look
+from hamgr_agents.replication.view import HEARTBEAT_S, look, still_receives
 from hamgr_agents.sql import Session
 
 pytestmark = needs_mariadb
@@ -761,3 +762,58 @@ def test_a_promotion_that_was_left_in_the_middle_is_gone_on_with(
     assert made.look(1).replication is not None
     made.promote(1)
     assert not made.look(1).read_only
+
+
+def test_a_replica_bears_witness_to_an_idle_master_and_not_to_a_frozen_one(databases: Databases) -> None:
+    master, replica = started(databases, 2).databases
+    with replica.session() as session:
+        assert session.named("SHOW ALL SLAVES STATUS")[0]["Slave_heartbeat_period"] == HEARTBEAT_S
+        assert still_receives(session, "127.0.0.1", master.port, 10)
+        assert not still_receives(session, "127.0.0.1", master.port + 1, 10)
+        master.signal(signal.SIGSTOP)
+        wait_until(lambda: not still_receives(session, "127.0.0.1", master.port))
+        assert look(session).replication.io == "Yes"
+
+
+def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(databases: Databases) -> None:
+    made = started(databases, 2)
+    made.terms, (master, replica) = replace(made.terms, lag_s=1), made.databases
+    check_successor(made.group(0), 1)
+    with replica.session() as dump:
+        dump.run("LOCK TABLES app.t READ")
+        master.sql("INSERT INTO app.t VALUES (1, 1)")
+        wait_until(lambda: "behind" in made.tend(1).reads)
+        with pytest.raises(Refused, match="db:1 cannot take over: it is more than 1 s behind"):
+            check_successor(made.group(0), 1)
+    wait_until(lambda: made.tend(1).reads == "yes" and replica.ids() == {1})
+    replica.sql("INSERT INTO app.t VALUES (-1, 1)")
+    with pytest.raises(Refused, match="transactions of its own"):
+        check_successor(made.group(0), 1)
+    replica.kill()
+    with pytest.raises(Refused, match="does not answer"):
+        check_successor(made.group(0), 1)
+
+
+def test_the_password_of_hamgrs_account_is_changed_as_the_docs_say_and_nobody_is_locked_out(
+    databases: Databases,
+) -> None:
+    docs = (Path(__file__).parents[4] / "docs" / "replication.md").read_text()
+    both, new = (line.replace("OLD", "secret") for line in docs.splitlines() if line.startswith("ALTER USER root"))
+    made = started(databases, 2)
+    host = made.databases[0].sql("SELECT CURRENT_USER()")[0][0].partition("@")[2]
+
+    def lets_in(password: str) -> bool:
+        try:
+            Session(made.databases[1].login("root", password)).close()
+        except pymysql.OperationalError:
+            return False
+        return True
+
+    made.databases[0].sql(both.replace("%", host))
+    wait_until(lambda: lets_in("NEW"))
+    assert lets_in("secret")
+    made.account = ("root", "NEW")
+    made.databases[0].sql(new.replace("%", host))
+    wait_until(lambda: not lets_in("secret"))
+    made.demote(0)
+    assert made.promote(1).reason == "promoted db:1: it has all that db:0 has written"

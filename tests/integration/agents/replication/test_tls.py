@@ -15,9 +15,10 @@ from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.instance_pod import certificate_arguments
+from hamgr_agents.replication.sidecar import ledger_entry
 from hamgr_agents.replication.steps import read_certificates
 from hamgr_agents.sql import Login, Session
-from integration.agents.replication.test_prepare import donor, prepare, written
+from integration.agents.replication.test_prepare import donor, prepare, sidecar, written
 
 pytestmark = [
     *needs_mariadb,
@@ -75,6 +76,8 @@ def test_replicas_copies_and_hamgr_come_by_tls(databases: Databases, tmp_path: P
     with donor(servers[0], tls=str(folder)) as address:
         with pytest.raises(AssertionError, match="nobody gives a copy"):
             prepare(servers[1], donors=address, tls=str(certificates(tmp_path / "other")))
+        ca, certificate, key = ((folder / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key"))
+        assert ledger_entry(sidecar(address, ca=ca, identity=certificate + key), "replaced-1") == ""
         host, _, port = address.partition(":")
         idle = [socket.create_connection((host, int(port))) for _ in range(2)]  # more are not let in at a time
         assert "the copy is in place" in prepare(servers[1], donors=" ".join([address] * 4), tls=str(folder))

@@ -11,7 +11,7 @@ import pytest
 from fixtures.replicated_set import MemoryRecord
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
-from hamgr_agents.pod_template import ANNOTATION_DONORS
+from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.instance_pod import PREPARE
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -222,3 +222,12 @@ def test_a_master_that_is_replaced_while_it_starts_gets_a_pod_that_knows_so(know
     ctx = replace(context(Record(master=0, replaced={"1": "2@0-0-7"}), MASTER), kube=kube, cache=kube)  # type: ignore[arg-type]
     agent._progress(replace(ctx, deadline=ctx.clock() + 100.0), pod, judge_pod(pod))
     assert ended == (["u"] if anew else [])
+
+
+def test_a_statefulset_that_deletes_its_claims_is_refused_also_when_it_is_scaled_to_0() -> None:
+    spec = {"replicas": 0, "template": TEMPLATE, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
+    kube = SimpleNamespace(get=lambda _path: {"metadata": {"name": "db"}, "spec": spec})
+    params = {"template_from": "statefulset/db", "namespace": "default"}
+    ctx = replace(context(Record(), MASTER), params=params, kube=kube, cache=kube)  # type: ignore[arg-type]
+    with pytest.raises(TemplateError, match="whenScaled to Retain"):
+        ReplicatedMariaDbAgent().wanted(ctx)

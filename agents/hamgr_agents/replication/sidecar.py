@@ -1,0 +1,78 @@
+"""What the scripts in an instance's pod tell at its copy port: how far a copy is, and what the divergence ledger has.
+
+The ledger is the directory `hamgr-saved` on the instance's disk: transactions that the set went on without, as SQL.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import socket
+import ssl
+import tempfile
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+
+from hamgr_agents.replication.gtid import Writers
+from hamgr_agents.sql import tls_context
+
+_ANSWER_S = 1.0
+_LINE = 1000
+_LISTED = 10  # as in donor.sh
+_PHASES = {"receiving": "{} MiB received", "preparing": "{} MiB received, being prepared"}
+
+
+@dataclass(frozen=True, slots=True)
+class Sidecar:
+    """key: the replicas' password. ca, identity: as PEM, the latter a certificate with its key; empty: no TLS."""
+
+    host: str
+    port: int
+    key: str = field(repr=False)
+    ca: str = field(repr=False, default="")
+    identity: str = field(repr=False, default="")
+
+
+def copy_progress(host: str, port: int) -> str:
+    """How far the copy is that the pod at this address gets; empty: it does not say. Raises nothing."""
+    try:
+        with socket.create_connection((host, port), _ANSWER_S) as connection:
+            found = re.fullmatch(rb"(receiving|preparing) (\d+)\n", connection.recv(_LINE))
+    except OSError:
+        return ""
+    return "" if found is None else _PHASES[found[1].decode()].format(int(found[2]))
+
+
+def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> str | None:
+    """What `hamgr-saved/NAME.sql` has, for people: GTIDs and tables, no data. Empty: nothing; None: not yet known.
+
+    beyond: the master's state; if there is no such file, it is made of what the binary log has beyond that.
+    Raises OSError, ValueError.
+    """
+    with ExitStack() as stack:
+        connection = stack.enter_context(socket.create_connection((sidecar.host, sidecar.port), _ANSWER_S))
+        if sidecar.ca:
+            connection = stack.enter_context(_tls(sidecar).wrap_socket(connection))
+        stream = stack.enter_context(connection.makefile(encoding="utf-8", errors="replace"))
+        nonce = stream.readline(_LINE).strip()
+        proof = hashlib.sha256(f"{nonce}{sidecar.key}{nonce}".encode()).hexdigest()
+        connection.sendall(f"{proof} {'list' if beyond is None else 'save'} {name} {beyond or ''}\n".encode())
+        count, gtids, tables = (stream.readline(_LINE).strip() for _ in range(3))
+    if count == "saving":
+        return None
+    if count == "failed":
+        raise OSError(f"hamgr-saved/{name}.sql could not be made: the log of container hamgr-donor says why")
+    if not int(count):
+        return ""
+    listed = ", ".join([*gtids.split(), *(["..."] if int(count) > _LISTED else [])])
+    where = f" on {', '.join(tables.split())}" if tables else ""
+    return f"{count} transaction{'' if count == '1' else 's'} ({listed}){where}, kept in hamgr-saved/{name}.sql"
+
+
+def _tls(sidecar: Sidecar) -> ssl.SSLContext:
+    context = tls_context(sidecar.ca)
+    with tempfile.TemporaryFile("w", dir="/dev/shm") as file:  # ssl reads files alone, and a key is for no disk
+        file.write(sidecar.identity)
+        file.flush()
+        context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
+    return context

@@ -1,0 +1,68 @@
+# The Kubernetes objects of several-databases.yaml: for each database a claim, and a Deployment that is scaled to 0.
+apiVersion: v1
+kind: Secret
+metadata: {name: databases}
+stringData: {orders: change-me, stock: change-me, reports: change-me}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: orders}
+spec: {accessModes: [ReadWriteOnce], storageClassName: sandbox-disk, resources: {requests: {storage: 10Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: orders}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: orders}}
+  template:
+    metadata: {labels: {app: orders}}
+    spec:
+      containers:
+        - name: mariadb
+          image: mariadb:10.11
+          env: [{name: MARIADB_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: databases, key: orders}}}]
+          volumeMounts: [{name: data, mountPath: /var/lib/mysql}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: orders}}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: stock}
+spec: {accessModes: [ReadWriteOnce], storageClassName: sandbox-disk, resources: {requests: {storage: 10Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: stock}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: stock}}
+  template:
+    metadata: {labels: {app: stock}}
+    spec:
+      containers:
+        - name: mariadb
+          image: mariadb:10.11
+          env: [{name: MARIADB_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: databases, key: stock}}}]
+          volumeMounts: [{name: data, mountPath: /var/lib/mysql}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: stock}}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: reports}
+spec: {accessModes: [ReadWriteOnce], storageClassName: sandbox-disk, resources: {requests: {storage: 10Gi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: reports}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: reports}}
+  template:
+    metadata: {labels: {app: reports}}
+    spec:
+      containers:
+        - name: mariadb
+          image: mariadb:10.11
+          env: [{name: MARIADB_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: databases, key: reports}}}]
+          volumeMounts: [{name: data, mountPath: /var/lib/mysql}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: reports}}]
