@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr.api.incidents import interrupts, stops
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.controller.state.overrides import Override, Overrides
 from hamgr.controller.transition.decisions import facts
@@ -62,9 +63,8 @@ def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:
 def obstacle(cib: Cib, resource: str, node: str, role: str, now: int) -> str:
     """Why a resource would not be on a node, asked with the order that sends it there; empty: it would be."""
     there = places(execute(cib, schedule(cib, now), now).cib, now)
-    if any(
-        role in ("", there.get(part, {}).get(node)) and node in there.get(part, {}) for part in parts(cib, resource)
-    ):
+    wanted = parts(cib, resource)
+    if any(base_of(name) in wanted and node in on and role in ("", on[node]) for name, on in there.items()):
         return ""
     for account in accounts(run(cib, now, explain=True), resource):
         if account.circumstances:
