@@ -73,7 +73,7 @@ campaign-faults: setup ## N random fault schedules on the sandbox with audits af
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: nothing lost, nothing grows
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
 
-incidents: setup ## master and slave on MariaDB through seventeen incidents, each with its outcome; the other examples (13 minutes; PYTEST_ARGS="-k switchover")
+incidents: setup ## master and slave on MariaDB through seventeen incidents, each with its outcome; the other examples (PYTEST_ARGS="-k switchover")
 	@$(BIN)/pytest -q -s tests/incidents $(PYTEST_ARGS)
 
 campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each
@@ -91,8 +91,8 @@ clean: ## remove what builds and tests leave
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis *.egg-info
 
 .PHONY: fuzz campaign-scheduler bench-scheduler
-fuzz: setup ## N (500) times whatever bytes in place of each key that etcd holds
-	@HAMGR_FUZZ=$(or $(N),500) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
+fuzz: setup ## N (5000) times whatever bytes in place of what etcd holds
+	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
 
 campaign-scheduler: setup ## N (10000) generated CIBs to crm_simulate and to hamgr; figures in build/scheduler-campaign.json
 	@PYTHONPATH=tests $(BIN)/python -m scheduler.differential.campaign --count $(or $(N),10000) $(CAMPAIGN_ARGS)

@@ -1,9 +1,24 @@
-"""When a switchover has converged."""
+"""What `hamgr switchover` tells of what has happened meanwhile."""
 
 from __future__ import annotations
 
+from typing import Any
+
+import pytest
+
+from hamgr.api.events import Event
+from hamgr.api.requests import Switched
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
-from hamgr.cli.switchover import not_in_step
+from hamgr.cli import switchover
+
+
+def test_a_refusal_of_another_set_is_not_given_as_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+    refused = [("db:0", "commits wait for a replica"), ("other:1", "it lacks 3 transactions")]
+    events = [(float(at), Event("", "refused", why, resource=name)) for at, (name, why) in enumerate(refused)]
+    monkeypatch.setattr(switchover, "_events", lambda *_: events)
+    store: Any = None
+    assert switchover._refused(store, Switched("db:1", "n2", "db:0"), 0.0) == "commits wait for a replica"
+    assert switchover._refused(store, Switched("web:1", "n2", "web:0"), 0.0) == ""
 
 
 def status(*states: str) -> StatusDoc:
@@ -16,5 +31,7 @@ def status(*states: str) -> StatusDoc:
 
 def test_all_that_were_in_step_are_waited_for_and_no_others() -> None:
     before = status("", "", "kept out")
-    assert not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
-    assert not_in_step(before, status("", "", "kept out"), "db") == ""
+    assert (
+        switchover.not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
+    )
+    assert switchover.not_in_step(before, status("", "", "kept out"), "db") == ""

@@ -1,6 +1,6 @@
 """Whatever bytes stand below hamgr's prefix, the readers refuse them by name or give values of the declared types.
 
-HAMGR_FUZZ=20000 (or `make fuzz N=20000`) tries that many for each key.
+HAMGR_FUZZ=20000 (or `make fuzz N=20000`) tries that many, and a sixth of it for each key.
 """
 
 from __future__ import annotations
@@ -21,10 +21,11 @@ from hamgr.store.values import Json, encode
 from tests.unit.docs.test_etcd_keys import documented
 
 TRIES = settings(
-    max_examples=int(os.environ.get("HAMGR_FUZZ", "10")),
+    max_examples=int(os.environ.get("HAMGR_FUZZ", "60")),
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
 )
+FOR_EACH_KEY = settings(TRIES, max_examples=max(TRIES.max_examples // 6, 1))
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=8)
 NAMES = st.sampled_from(
     [
@@ -69,9 +70,7 @@ NAMES = st.sampled_from(
         "log-since",
     ]
 )
-JSON = st.recursive(
-    SCALARS, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(NAMES, inner, max_size=6), max_leaves=12
-)
+JSON = st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(NAMES, inner, max_size=6))
 BYTES = JSON.map(lambda value: json.dumps(value).encode()) | st.binary(max_size=40)
 STATE_KEYS = st.sampled_from([*(key.name for key in KEYS.values() if key.name.startswith("state/")), "state/x"])
 ODD = (None, True, 0, 2**63 - 1, 1e300, "", [[1, "x"], ["n1", "y"]], {"log-since": 1, "other": 1})
@@ -125,7 +124,7 @@ def test_a_failure_at_a_time_that_is_no_date_is_shown_without_one() -> None:
 
 
 @pytest.mark.parametrize("kind", KEYS)
-@TRIES
+@FOR_EACH_KEY
 @given(raw=BYTES, odd=SCALARS | JSON, place=st.integers(0, 255))
 def test_a_reader_bears_whatever_is_there(kind: str, raw: bytes, odd: Json, place: int) -> None:
     read(kind, raw)
