@@ -27,14 +27,15 @@ from hamgr.kube.objects import (
     PV,
     Obj,
     is_terminating,
+    name_of,
     uid_of,
 )
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
-from hamgr.kube.volumes import UnusableVolume, volume_of
+from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgent, port_of
 from hamgr_agents.observation import access, volume_behind
 from hamgr_agents.pod import PARAMETERS
-from hamgr_agents.pod_template import TemplateError, secret_behind
+from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, Terms, said
 from hamgr_agents.replication.instance_pod import (
@@ -216,6 +217,12 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return ""
         had = (name for name, value in ctx.record.others().items() if _has_had(value, ctx.number or 0, disk))
         return next(had, "")
+
+    def check_workload(self, ctx: ActionContext, workload: Obj) -> None:
+        """No set begins on claims that their StatefulSet may delete. To refuse one that has begun would keep no claim,
+        and cost its failover."""
+        if (first := before_scaling(workload)) and not ctx.record.read():
+            raise TemplateNotThere(f"StatefulSet {name_of(workload)} lends no template to a set: {first}hamgr runs it")
 
     def _template(self, ctx: ActionContext) -> Obj:
         template = super()._template(ctx)

@@ -64,7 +64,6 @@ from hamgr.kube.volumes import (
     SINGLE_WRITER,
     UnusableVolume,
     attachments_among,
-    before_scaling,
     claims_of,
 )
 from hamgr_agents.departure import why_it_may_write, why_not_departed
@@ -618,6 +617,9 @@ class PodAgent(Agent):
             namespace=ctx.text("namespace"),
         )
 
+    def check_workload(self, ctx: ActionContext, workload: Obj) -> None:
+        """For agents that do not take the template of every workload. Raises TemplateError."""
+
     def _template(self, ctx: ActionContext) -> Obj:
         if ctx.text("template"):
             return parse_template(ctx.text("template"))
@@ -627,9 +629,7 @@ class PodAgent(Agent):
                 workload = access(ctx).kube.get(kind.path(name, ctx.text("namespace")))
             except NotFound as error:
                 raise TemplateNotThere(f"template_from: {error.message}") from error
-            # A set that has begun is not refused: that would keep no claim, and cost its failover.
-            if ctx.number is not None and (first := before_scaling(workload)) and not ctx.record.read():
-                raise TemplateNotThere(f"{kind.name} {name} lends no template to a set: {first}hamgr runs it")
+            self.check_workload(ctx, workload)
             template = workload_template(workload, kind, ctx.number or 0, identity=not ctx.in_anonymous_clone)
             metadata = template.get("metadata") or {}
             annotations = (metadata.get("annotations") or {}) | {ANNOTATION_LENT: lent_template(workload)}

@@ -11,6 +11,7 @@ import pytest
 from fixtures.replicated_set import MemoryRecord
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
+from hamgr_agents.pod import PodAgent
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.instance_pod import PREPARE
 
@@ -231,3 +232,4 @@ def test_a_statefulset_that_deletes_its_claims_is_refused_also_when_it_is_scaled
     ctx = replace(context(Record(), MASTER), params=params, kube=kube, cache=kube)  # type: ignore[arg-type]
     with pytest.raises(TemplateError, match="whenScaled to Retain"):
         ReplicatedMariaDbAgent().wanted(ctx)
+    assert PodAgent().wanted(ctx), "a clone of plain pods has no record, and would never fail over"
