@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, Obj, is_terminating, labels_of, name_of, namespace_of
 from hamgr.kube.pods import has_ended, is_parked, node_of
-from hamgr.kube.volumes import Volume, claims_of
+from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, volume_of
 
 Claim = tuple[str, str]
 """(namespace, name)"""
@@ -79,5 +79,8 @@ def claims_of_disk(claim: Claim, volume: Volume | None, pvs: Iterable[Obj]) -> l
 
 
 def _is_same_disk(pv: Obj, volume: Volume) -> bool:
-    csi = (pv.get("spec") or {}).get("csi") or {}
-    return (csi.get("driver"), csi.get("volumeHandle")) == (volume.driver, volume.handle)
+    try:
+        other = volume_of(pv)
+    except UnusableVolume:
+        return False
+    return (other.driver, other.handle) == (volume.driver, volume.handle)

@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import delete_gracefully, is_unbound
-from hamgr.kube.volumes import claims_of
+from hamgr.kube.volumes import attached_pv, claims_of
 
 _WORKERS = 16
 _RETRY_S = 0.25
@@ -146,7 +146,7 @@ class _Work:
         """The claim behind an attachment. A claim's volume never changes, so the cache is as good as the API server for
         those that it knows.
         """
-        name = str(((attachment.get("spec") or {}).get("source") or {}).get("persistentVolumeName") or "")
+        name = attached_pv(attachment)
         pv = self.cache.get(PV, name) or (self._ask_for(name) if name else {})
         claim = (pv.get("spec") or {}).get("claimRef") or {}
         return str(claim.get("namespace") or ""), str(claim.get("name") or "")

@@ -14,6 +14,7 @@ from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 
 __all__ = [
+    "PREFIXES",
     "PROMOTED",
     "READS",
     "SAVED",
@@ -41,6 +42,7 @@ own; the value says why. It is started again then, and its agent gets the order 
 SAVED = "saved-"
 """Prefix of an attribute that lists what an instance had and the set went on without, and where it is kept. Each new
 value is an event."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It changes nothing, and answers within a second."""
@@ -135,7 +137,4 @@ def _score(instance: str, attributes: Mapping[str, str]) -> int:
 
 def attributes_of(instance: str) -> tuple[str, ...]:
     """The names of the node attributes that an instance's agent sets: they go when it is stopped there."""
-    return (
-        *promotion_score(instance, None),
-        *(f"{prefix}{instance}" for prefix in (STATE, READS, WRITES, SEED, SAVED)),
-    )
+    return (*promotion_score(instance, None), *(f"{prefix}{instance}" for prefix in PREFIXES))

@@ -32,7 +32,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import find, grace_of, has_run, is_removed_by_force, node_of
-from hamgr.kube.volumes import claims_of
+from hamgr.kube.volumes import attached_pv, claims_of
 
 PATIENCE_S = 3.0
 """For how long a kubelet may take to let a pod go of which it has started nothing; then it counts as silent."""
@@ -97,8 +97,7 @@ def _is_attached(kube: Kube, pod: Obj) -> bool:
     claims = [_found(kube, PVC.path(claim, namespace_of(pod))) for claim in claims_of(pod)]
     volumes = {str((claim.get("spec") or {}).get("volumeName") or "") for claim in claims if claim is not None}
     listed = kube.list(VOLUME_ATTACHMENT.collection()).items
-    here = [va["spec"] for va in listed if va["spec"].get("nodeName") == node_of(pod)]
-    return any((spec.get("source") or {}).get("persistentVolumeName") in volumes for spec in here)
+    return any(attached_pv(va) in volumes - {""} for va in listed if va["spec"].get("nodeName") == node_of(pod))
 
 
 def _found(kube: Kube, path: str) -> Obj | None:

@@ -5,17 +5,19 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.steps import Source
-from hamgr_agents.sql import Admit, Login
+from hamgr_agents.replication.view import Seen, look
+from hamgr_agents.sql import Admit, Login, Session
 
 if TYPE_CHECKING:
     from hamgr.executor.sets import SharedRecord
 
 T = TypeVar("T")
+_OTHERS_S = 1.0  # for an answer of another instance: writes may wait meanwhile, or a replica has to part from it
 _RECORD_S = 1.0  # for a change of it
 
 
@@ -82,6 +84,16 @@ class Group:
     def is_gone(self, number: int) -> bool:
         """Whether it is proved to run nowhere. Of one beyond clone-max nothing is told any more once it is stopped."""
         return number in self.gone or number not in self.names
+
+    def session(self, number: int) -> Session:
+        """One that only asks; other instances are not waited for long. Raises Away, and what sessions raise."""
+        login = self.locate(number)
+        return Session(login if number == self.me else replace(login, bound_s=min(login.bound_s, _OTHERS_S)))
+
+    def look_at(self, number: int) -> Seen:
+        """What an instance says of itself. Raises as `session`."""
+        with self.session(number) as session:
+            return look(session)
 
     def source(self, number: int) -> Source:
         """How a replica follows that instance. Raises Away."""

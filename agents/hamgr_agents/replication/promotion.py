@@ -29,7 +29,6 @@ from hamgr_agents.sql import Session, end_late_session, is_silence, writing
 _SLICE_S = 0.5
 _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tried
 _TURN_S = 5.0
-_OTHERS_S = 1.0  # for an answer of another instance, while writes wait for the master
 _PAUSE_S = 0.02
 _OLDER = "the record of the set is older than its servers"
 _FORMER = -1  # stands for a master whose disk was replaced by another one: it will not come back
@@ -78,17 +77,11 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
             return _succeed(group, session, record, until, accepted_by, patient=patient)
 
 
-def _briefly(group: Group, number: int) -> Session:
-    """With another instance, while writes may wait. Raises Away, and what sessions raise."""
-    login = group.locate(number)
-    return Session(replace(login, bound_s=min(login.bound_s, _OTHERS_S)))
-
-
 def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
     """On those of these instances that answer: no statement of an earlier leader is to come after ours."""
 
     def end(number: int) -> None:
-        with _briefly(group, number) as session:
+        with group.session(number) as session:
             end_late_session(session, group.admit)
 
     each_at_once(end, [number for number in numbers if number not in group.lost])
@@ -107,15 +100,10 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
 
     What a replica has, its master has had on its disk before. A replica follows somebody, unless it was promoted since.
     """
-
-    def ask(number: int) -> Seen:
-        with _briefly(group, number) as session:
-            return look(session)
-
     has = highest((own.written, own.applied))
     told = f"{group.names[group.me]} does not go on as the master, since {_OLDER}"
     known = [n for n in group.others() if n not in group.lost and n not in record.replaced and n not in record.unheard]
-    found = {n: seen for n, seen in each_at_once(ask, known).items() if isinstance(seen, Seen)}
+    found = {n: seen for n, seen in each_at_once(group.look_at, known).items() if isinstance(seen, Seen)}
     followed = [n for n, seen in found.items() if n in record.armed and seen.replication is None]
     for number, seen in found.items():
         if not seen.read_only:
@@ -265,8 +253,7 @@ def _why_not(seen: Seen) -> str:
 def check_successor(group: Group, number: int) -> None:
     """Before a switchover ends any client: raises Refused unless that instance could take over soon."""
     try:
-        with _briefly(group, number) as session:
-            seen = look(session)
+        seen = group.look_at(number)
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         why = f"it does not answer ({said(error)})"
     else:

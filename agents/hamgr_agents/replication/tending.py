@@ -17,7 +17,6 @@ from hamgr_agents.sql import Session, writing
 TURN_S = 1.0  # for which another action on the same server is waited for
 _STEPS = 4  # of one turn
 _CATCH_UP_S = 1.0
-_OTHERS_S = 1.0  # for an answer of another instance
 _ACCESS_DENIED = 1045
 _NOT_SENT = 1236  # what the master says when it cannot send what comes next; only its words tell why
 _DAMAGED = 1595  # what came is no event: so the master's log may be after a stop while its disk was full
@@ -86,7 +85,7 @@ def tend_master(group: Group, since: Since) -> State:
                 return State("another instance was promoted since")
             _note_master(group, record)
             continue
-        seen = _look_at(group, group.me)
+        seen = group.look_at(group.me)
         replicas = _replicas(group, record, since)
         master = Master(seen.waits, seen.written, seen.waits_s)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
@@ -106,7 +105,7 @@ def _is_led_from_here(group: Group, record: SetRecord) -> bool:
     if record.master is None:
         return True
     try:
-        follows = _look_at(group, record.master).replication
+        follows = group.look_at(record.master).replication
     except Exception:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         return False
     at = group.locate(group.me)
@@ -138,16 +137,8 @@ def _replicas(group: Group, record: SetRecord, since: Since) -> dict[int, Replic
     return made
 
 
-def _look_at(group: Group, number: int) -> Seen:
-    login = group.locate(number)
-    if number != group.me:  # the next turn asks again; meanwhile this one may have to part from it
-        login = replace(login, bound_s=min(login.bound_s, _OTHERS_S))
-    with Session(login) as session:
-        return look(session)
-
-
 def _replica(group: Group, number: int) -> Replica:
-    seen = _look_at(group, number)
+    seen = group.look_at(number)
     at, now = group.locate(group.me), seen.replication
     if now is None or (now.master, now.port) != (at.host, at.port):
         trouble = "does not follow the master yet"
@@ -186,7 +177,7 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
 def _answers(group: Group, number: int) -> bool:
     """Whether an instance runs after all: what is on record may be older than this turn's other steps."""
     try:
-        _look_at(group, number)
+        group.look_at(number)
     except Exception:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         return False
     return True
@@ -217,7 +208,7 @@ def tend_replica(group: Group, since: Since) -> State:
 
     As with the master, a promotion never has to wait until a master that is dead has not answered.
     """
-    record, seen = group.record(), _look_at(group, group.me)
+    record, seen = group.record(), group.look_at(group.me)
     if record.master is None:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
@@ -228,7 +219,7 @@ def tend_replica(group: Group, since: Since) -> State:
                 stop_receiving(session, master_lost=True)
         return _state(group, record, seen, since, "the master's node is lost")
     try:
-        master = _look_at(group, record.master)
+        master = group.look_at(record.master)
     except (Away, OSError) as error:
         return _state(group, record, seen, since, f"the master does not answer ({said(error)})")
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this

@@ -23,7 +23,7 @@ from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
-from hamgr.executor.sets import READS, SAVED, SEED, STATE, WRITES, attributes_of, is_in_step
+from hamgr.executor.sets import PREFIXES, SAVED, SEED, attributes_of, is_in_step
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
@@ -192,7 +192,7 @@ class OperationResults:
                 seed_anew(self._parts, name, result.op.node, "hamgr", why)
             elif is_in_step(name, state.attributes):
                 self._set_overrides(self._cluster_state.overrides.in_step(name))
-        if any(not each.startswith((STATE, READS, WRITES, SEED, SAVED)) for each in new):
+        if any(not each.startswith(PREFIXES) for each in new):
             self._transitions.reschedule(f"{result.op.name} has new attributes on {result.op.node}")
 
     def _end_orders(self, instance: str, node: str) -> None:

@@ -647,7 +647,7 @@ class SetWorld(World):
 
 
 def promoted_in(world: World) -> str:
-    return next(peer.instance for peer in world.parts.peers.of("db") if peer.role == PROMOTED)
+    return master_of(world).instance
 
 
 def test_a_switchover_is_ordered_for_a_while_and_over_when_it_is_done() -> None:
