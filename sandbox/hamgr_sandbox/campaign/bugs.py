@@ -53,7 +53,7 @@ BUGS: Mapping[str, Bug] = {
             ),
             Change(
                 "hamgr_agents/replication/promotion.py",
-                "    if record.master is not None and record.master not in group.gone:\n",
+                "    if record.master not in (None, _FORMER) and not group.is_gone(record.master):\n",
                 "    if False:\n",
             ),
         ),
@@ -91,9 +91,8 @@ def main(names: list[str]) -> int:
     return 1 if missed else 0
 
 
-def _noticed(name: str, bug: Bug) -> dict[str, Any] | None:
-    """The schedule that the rule has failed; None: there is none."""
-    source, results = _HERE / name, _HERE / f"{name}.json"
+def copy_with(bug: Bug, source: Path) -> None:
+    """Make a copy of the packages there that has the bug. Raises LookupError where a change fits them no more."""
     shutil.rmtree(source, ignore_errors=True)
     for package in (hamgr, hamgr_agents):
         folder = Path(package.__path__[0])
@@ -104,6 +103,12 @@ def _noticed(name: str, bug: Bug) -> dict[str, Any] | None:
         if text.count(change.old) != 1:
             raise LookupError(f"{change.file} has changed: {change.old!r} is there {text.count(change.old)} times")
         file.write_text(text.replace(change.old, change.new))
+
+
+def _noticed(name: str, bug: Bug) -> dict[str, Any] | None:
+    """The schedule that the rule has failed; None: there is none."""
+    source, results = _HERE / name, _HERE / f"{name}.json"
+    copy_with(bug, source)
     options = ["--set", bug.plays_on, "--count", str(_MOST), "--until-noticed", bug.rule]
     command = [sys.executable, "-m", "hamgr_sandbox.campaign", *options, "--sandboxes", "2"]
     places = ["--results", str(results), "--dir", str(_HERE / "sandboxes")]
