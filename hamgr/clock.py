@@ -12,3 +12,8 @@ import time
 def boottime() -> float:
     """Seconds since boot, time asleep included: a clock that no one sets, the same in all processes."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def is_date(seconds: object) -> bool:
+    """Whether something that was read as seconds since the epoch can be told as a date."""
+    return isinstance(seconds, int | float) and 0 <= seconds < 1e11

@@ -7,6 +7,7 @@ from dataclasses import fields, replace
 from typing import Any, TypeVar
 
 from hamgr.cib.typed import checked
+from hamgr.clock import is_date
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.reasons import Reason
 from hamgr.fencer.records import (
@@ -36,7 +37,7 @@ def read_record(value: Any) -> FenceRecord:
         raise ValueError(f"not a fence record: {error}") from None
     if not 0 <= record.level_index < len(record.levels):
         raise ValueError("it names no level")
-    if not all(0 <= at < 1e11 for at in (record.started_at, record.ended_at, *(step.at for step in record.steps))):
+    if not all(is_date(at) for at in (record.started_at, record.ended_at, *(step.at for step in record.steps))):
         raise ValueError("one of its times is no date")
     for level in record.levels:
         if level.level not in LEVELS:

@@ -19,7 +19,7 @@ from typing import Any
 import structlog
 
 from hamgr.cib.typed import checked
-from hamgr.clock import boottime
+from hamgr.clock import boottime, is_date
 from hamgr.store.errors import DuplicateMember, LeaseLost, StoreError, StoreUnavailable
 from hamgr.store.store import Leased, Store
 from hamgr.store.values import Entry, Snapshot
@@ -264,8 +264,7 @@ class Membership:
         entry = self._store.get(self._key)
         other = dict(entry.value) if entry is not None and isinstance(entry.value, dict) else {}
         began = other.get("since", 0)
-        is_time = isinstance(began, int | float) and 0 <= began < 1e11
-        since = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(began if is_time else 0))
+        since = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(began if is_date(began) else 0))
         return DuplicateMember(
             f"node name {self._info.node!r} is held by another live hamgrd (pid {other.get('pid')}, boot "
             f"{other.get('boot_id')}, since {since} UTC): stop that one, or give this node its own name"

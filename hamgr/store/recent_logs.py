@@ -8,6 +8,7 @@ import zlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from hamgr.clock import is_date
 from hamgr.store.questions import ask_daemons
 from hamgr.store.store import Store
 from hamgr.store.values import Json
@@ -16,7 +17,6 @@ LOG_SINCE = "log-since"
 """The question, with seconds since the epoch."""
 MOST_BYTES = 1 << 20
 """Of an answer in etcd, whose own limit is 1.5 MiB."""
-_NO_DATE = 1e11  # seconds since the epoch
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +48,6 @@ def unpack(value: Json) -> RecentLog | None:
     try:
         text = zlib.decompress(base64.b64decode(value["log"])).decode()
         since = float(value["since"])
-        return RecentLog(since, tuple(text.split("\n")) if text else ()) if 0 <= since < _NO_DATE else None
+        return RecentLog(since, tuple(text.split("\n")) if text else ()) if is_date(since) else None
     except (TypeError, KeyError, ValueError, zlib.error):
         return None

@@ -29,6 +29,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Location, OpRecord, Ticket, TicketConstraint
 from hamgr.cib.scores import INFINITY
+from hamgr.clock import is_date
 from hamgr.controller.leader import Leader
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
@@ -512,7 +513,7 @@ def _tickets(cib: Cib) -> tuple[TicketStatus, ...]:
 
 
 def _text(at: float) -> str:
-    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if 0 < at < 1e11 else ""
+    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if at and is_date(at) else ""
 
 
 def _note(rsc: Resource, warm: tuple[str, ...], parking: tuple[str, ...]) -> str:
