@@ -390,14 +390,15 @@ class Runtime:
 
 
 def _wait_for(child: int, timeout_s: float) -> int:
-    descriptor = os.pidfd_open(child)
-    with selectors.DefaultSelector() as selector:
-        selector.register(descriptor, selectors.EVENT_READ)
-        ended = selector.select(timeout_s)
-    if not ended:
-        os.kill(child, signal.SIGKILL)
-    code = _exit_code(os.waitpid(child, 0)[1])
-    return code if ended else TIMED_OUT
+    """In a process with no other child and no other thread."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
+    until = time.monotonic() + timeout_s
+    while (ended := os.waitpid(child, os.WNOHANG))[0] == 0:
+        if signal.sigtimedwait({signal.SIGCHLD}, max(until - time.monotonic(), 0.0)) is None:
+            os.kill(child, signal.SIGKILL)
+            os.waitpid(child, 0)
+            return TIMED_OUT
+    return _exit_code(ended[1])
 
 
 def _begin_session(output: int) -> None:
