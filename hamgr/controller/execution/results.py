@@ -14,6 +14,7 @@ from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
+from hamgr.controller.placement.node_constraints import CORDONED
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.state.overrides import Overrides
@@ -192,7 +193,9 @@ class OperationResults:
                 seed_anew(self._parts, name, result.op.node, "hamgr", why)
             elif is_in_step(name, state.attributes):
                 self._set_overrides(self._cluster_state.overrides.in_step(name))
-        if any(not each.startswith(PREFIXES) for each in new):
+        has_caught_up = is_in_step(name, state.attributes) and not is_in_step(name, before.attributes)
+        may_take_over = has_caught_up and any(rule.code == CORDONED for rule in self._cluster_state.rules)
+        if may_take_over or any(not each.startswith(PREFIXES) for each in new):
             self._transitions.reschedule(f"{result.op.name} has new attributes on {result.op.node}")
 
     def _end_orders(self, instance: str, node: str) -> None:

@@ -14,7 +14,7 @@ from hamgr.cib import history
 from hamgr.cib.model import Cib, Ticket, TicketConstraint
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.controller.state.foresight import obstacle, runs
+from hamgr.controller.state.foresight import foresee, nodes_of, obstacle, parts, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
 
@@ -95,19 +95,15 @@ class Orders:
     def _refuse_before_fences(self, resource: str, advice: str) -> None:
         """Raises Refusal while a node has to be fenced: nothing is started before that, so what is stopped now stays
         down for as long as it takes, and that may be until a person comes."""
-        from hamgr.controller.state.foresight import foresee
-
         cib, now = self._cib(), int(self._now())
         if runs(cib, resource, now) and (fenced := foresee(cib, now).fenced):
             text = f"{resource} would be down until {' and '.join(fenced)} has been fenced. Nothing was changed"
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
-        from hamgr.controller.state.foresight import foresee, parts
-
         cib = self._cib(overrides=overrides)
         places = foresee(cib, int(self._now())).places
-        return any(places.get(part) for part in parts(cib, resource))
+        return bool(nodes_of(places, parts(cib, resource)))
 
     def set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         """Set a node's attribute. Raises Refusal for those that have verbs, and for hamgr's own."""

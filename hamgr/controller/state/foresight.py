@@ -63,8 +63,7 @@ def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:
 def obstacle(cib: Cib, resource: str, node: str, role: str, now: int) -> str:
     """Why a resource would not be on a node, asked with the order that sends it there; empty: it would be."""
     there = places(execute(cib, schedule(cib, now), now).cib, now)
-    wanted = parts(cib, resource)
-    if any(base_of(name) in wanted and node in on and role in ("", on[node]) for name, on in there.items()):
+    if node in nodes_of(there, parts(cib, resource), role):
         return ""
     for account in accounts(run(cib, now, explain=True), resource):
         if account.circumstances:
@@ -89,10 +88,15 @@ def parts(cib: Cib, resource: str) -> tuple[str, ...]:
     return tuple(leaf.id for part in found for leaf in tree(part) if isinstance(leaf, Primitive))
 
 
-def runs(cib: Cib, resource: str, now: int) -> set[str]:
-    """The nodes on which anything of a resource is on record as running."""
-    there = places(cib, now)
-    return {node for part in parts(cib, resource) for node in there.get(part, {})}
+def nodes_of(there: Mapping[str, Mapping[str, str]], primitives: Collection[str], role: str = "") -> set[str]:
+    """Of such `places` the nodes with one of these primitives, or a numbered instance of one. role: empty for any."""
+    found = (on for name, on in there.items() if base_of(name) in primitives)
+    return {node for on in found for node in on if role in ("", on[node])}
+
+
+def runs(cib: Cib, resource: str, now: int, role: str = "") -> set[str]:
+    """The nodes on which anything of a resource is on record as running. role: empty for any."""
+    return nodes_of(places(cib, now), parts(cib, resource), role)
 
 
 def fulfilled(
@@ -114,7 +118,7 @@ def fulfilled(
         if busy.intersection(parts(cib, resource)):
             continue
         if isinstance(order, Override):
-            is_done = (order.node in runs(cib, order.resource, now)) is (order.score > 0)
+            is_done = (order.node in runs(cib, order.resource, now, order.role)) is (order.score > 0)
         else:
             is_done = not runs(cib, resource, now)  # a restart: it is stopped, and may run again
         if is_done:

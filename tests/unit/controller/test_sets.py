@@ -23,7 +23,8 @@ from hamgr.controller.placement.node_constraints import CORDONED, NodeRule, loca
 from hamgr.controller.placement.spread import spread
 from hamgr.controller.requests import sets
 from hamgr.controller.requests.orders import doing
-from hamgr.controller.state.overrides import Order, Overrides
+from hamgr.controller.state.foresight import fulfilled
+from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.promotions_first import promotions_first
@@ -769,3 +770,28 @@ def test_what_an_instance_had_alone_is_an_event_once() -> None:
         world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=saved))
     (text,) = (text for code, text in world.told if code == "diverged")
     assert text.endswith("1 transaction (0-2-7)")
+
+
+@pytest.mark.parametrize("cordoned", [True, False])
+def test_a_replica_that_has_caught_up_is_news_while_a_node_is_cordoned(cordoned: bool) -> None:
+    world = SetWorld.at_rest(TEXT)
+    monitor = next(op for op in world.executor.recurring() if op.resource == "db" and op.name != promoted_in(world))
+    if cordoned:
+        world.cluster_state.set_rules((NodeRule(CORDONED, "set", master_of(world).node, "it is cordoned"),))
+    for state, wanted in (("catching up", False), (None, cordoned)):
+        told = {f"state-{monitor.name}": state}
+        world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=told))
+        assert world.transitions.wanted is wanted
+
+
+def test_an_order_for_once_holds_until_the_role_is_where_it_says() -> None:
+    world = SetWorld.at_rest(TEXT)
+
+    def holds(ordered: Overrides) -> bool:
+        signed = ordered.signed(Overrides(), Signature("anna", once=True))
+        return fulfilled(signed, world.cluster.cib, 1000, tuple) is signed
+
+    for peer in world.parts.peers.of("db"):
+        assert holds(Overrides().prefer("set", peer.node, PROMOTED, None)) is (peer.role != PROMOTED)
+        assert holds(Overrides().ban("set", peer.node, PROMOTED, None)) is (peer.role == PROMOTED)
+        assert holds(Overrides().ban("set", peer.node, "", None))
