@@ -17,7 +17,7 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
-from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Unavailable
+from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_PARKED,
@@ -230,12 +230,20 @@ class PodAgent(Agent):
         return result
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: everything that can be looked at is there. A refusal by the API server cannot be."""
+        """OK: all that the pod names is there, and the API server would admit it (a dry run)."""
         wanted = self._wanted_or_why_not(ctx)
         if isinstance(wanted, ActionResult):
             return wanted if wanted.waiting else ActionResult(Ocf.OK)
         if missing := self._missing(ctx, wanted):
             return _waits(f"pod {name_of(wanted)} cannot start: {missing}")
+        try:
+            access(ctx).kube.post(POD.collection(ctx.text("namespace")), wanted, dryRun="All")
+        except (Forbidden, NotFound) as error:
+            # A parked pod may be what uses up the quota: the start takes it over, or deletes it first.
+            if not of_resource(access(ctx).kube, ctx.cluster, ctx.name, ctx.text("namespace")):
+                return _waits(f"pod {name_of(wanted)} cannot be created: {error.message}")
+        except KubeError:
+            pass  # for the start to say
         return ActionResult(Ocf.OK)
 
     def _wanted_or_why_not(self, ctx: ActionContext) -> Obj | ActionResult:

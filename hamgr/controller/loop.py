@@ -15,6 +15,8 @@ import structlog
 
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, KubeChanged, Vacancy
+from hamgr.controller.execution.waiting import AWAITED
+from hamgr.controller.nodes.leader_choice import has_freer
 from hamgr.controller.session import LeaderSession
 from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.history import EtcdRecords
@@ -22,7 +24,6 @@ from hamgr.fencer.machine import switches_off
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_CLUSTER, POD, Kind, Obj
-from hamgr.kube.pods import has_ended, is_parked, node_of
 from hamgr.store.errors import Deposed, StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import HOSTS, MEMBERS, members_of
@@ -61,7 +62,7 @@ class Controller:
         self._vacancy: Watch | None = None
         self._away_for_all_at = float("-inf")  # when nobody saw the API server, last
         specs = deps.registry.specs().values()
-        self._heeded = {POD.name, *(kind for spec in specs for kind in spec.capabilities.watches)}
+        self._heeded = {kind.name for kind in (POD, *AWAITED)}.union(*(spec.capabilities.watches for spec in specs))
         self._whole_since = self._looked_at = deps.clock()
 
     @property
@@ -129,7 +130,7 @@ class Controller:
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
             self._busy_at = self._deps.clock()
             if self._others_are_freer():
-                session.say_why_it_ends("instances run on its node, and on another one none, which had better lead")
+                session.say_why_it_ends("less depends on another node, which had better lead")
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
                 self._step_down(hand_over=True)
@@ -186,13 +187,11 @@ class Controller:
         return bool(new)
 
     def _others_are_freer(self) -> bool:
-        """Whether instances run on this node, and none on that of some other daemon: it had better lead, or the host of
-        a database takes the leader with it when it dies, which is noticed three seconds later."""
+        """Whether the daemon of another node had better lead."""
         if self._deps.cache is None or self._deps.cache.seen_for_s(POD) < _REST_S:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
-        hosts = {node_of(pod) for pod in pods if not is_parked(pod) and not has_ended(pod)}
-        return self._settings.node in hosts and bool(self._others() - hosts)
+        return has_freer(self._settings.node, self._others(), pods)
 
     def _alone(self) -> bool:
         """Whether no other daemon could lead instead: then a blind leader is better than none."""

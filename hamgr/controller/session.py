@@ -25,6 +25,7 @@ from hamgr.controller.events import (
     StoreChanged,
     Vacancy,
 )
+from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.fencing.targets import all_claims
@@ -290,6 +291,8 @@ class LeaderSession:
                 for name in self._parts.cluster.companions(resource):
                     executor.poke(name)
             return
+        if event.kind in AWAITED:
+            self._leader.waiting.wake()
         agents = self._parts.cluster.agents  # the object names no resource
         watching = {name for name, spec in agents.items() if event.kind.name in spec.capabilities.watches}
         claim = self._claim_of(event.obj) if event.kind is VOLUME_ATTACHMENT else None

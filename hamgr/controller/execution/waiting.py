@@ -1,9 +1,9 @@
 """Starts that wait for something outside: a Secret, a claim, a quota. No failures, and no node is the worse for them.
 
 A start whose agent says so (`ActionResult.waiting`) has begun nothing. Its resource is started nowhere until the
-agent's action ``may-start`` finds that what was missing is there: every two seconds it asks for the named objects.
-Where the agent cannot see what was missing (the API server had refused the pod) the start itself is tried again, after
-a pause that doubles up to half a minute.
+agent's action ``may-start`` finds that what was missing is there. It is asked when a watch has seen a claim, a volume
+or a Service change, and every two seconds: to watch Secrets would take the right to read them all. A start that waits
+though ``may-start`` has found nothing is tried again after a pause that doubles up to half a minute.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ from hamgr.controller.placement.node_constraints import WAITS, NodeRule
 from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
+from hamgr.kube.objects import PV, PVC, SERVICE
 
+AWAITED = (PVC, PV, SERVICE)  # of what a start may wait for, the kinds that are watched
 MAY_START = "may-start"  # the task, and the key of operations that belong to no transition
 _ASK_S = 2.0
 _LONGEST_S = 30.0
@@ -28,6 +30,7 @@ class _Wait:
     why: str
     due: float  # monotonic seconds
     pause_s: float
+    is_missing: bool  # by its agent's last word, and nobody is asking it just now
     lifted: bool = False  # its start may be tried: what comes of it decides
 
 
@@ -50,7 +53,7 @@ class Waiting:
             return False
         known = self._waits.get(op.name)
         pause_s = _ASK_S if known is None else min(known.pause_s * 2, _LONGEST_S)
-        self._waits[op.name] = _Wait(op, why, self._clock() + pause_s, pause_s)
+        self._waits[op.name] = _Wait(op, why, self._clock() + pause_s, pause_s, is_missing=known is None)
         return known is None or known.why != why
 
     def end(self, resource: str) -> None:
@@ -62,12 +65,19 @@ class Waiting:
         self._waits.clear()
         self._forgotten_at = self._clock()
 
+    def wake(self) -> None:
+        """An object of an `AWAITED` kind has changed: it may be the one that was missing."""
+        for wait in self._waits.values():
+            if wait.is_missing:
+                wait.due = self._clock()
+
     def ask(self) -> None:
         """Have the agents look whose time has come."""
         now = self._clock()
         for wait in self._waits.values():
             if not wait.lifted and now >= wait.due:
                 wait.due = now + 2 * _TIMEOUT_MS / 1000  # there is no answer when its node is lost meanwhile
+                wait.is_missing = False
                 self._executor.run(replace(wait.op, task=MAY_START, key=MAY_START, timeout_ms=_TIMEOUT_MS))
 
     def answered(self, result: OpResult) -> bool:
@@ -78,7 +88,7 @@ class Waiting:
         if result.exec_status is ExecStatus.DONE and result.rc is Ocf.OK:
             wait.lifted = True
             return True
-        wait.due = self._clock() + _ASK_S
+        wait.due, wait.is_missing = self._clock() + _ASK_S, True
         if result.exec_status is ExecStatus.DONE and result.reason:
             wait.why = result.reason
         return False

@@ -893,8 +893,12 @@ def test_a_refusal_by_the_api_server_is_waited_for_and_an_invalid_template_is_no
     refuses(Forbidden(403, "Forbidden", "exceeded quota: small"))
     result = agent.perform("start", context("db", "n1", template=PLAIN))
     assert (result.waiting, result.reason) == (True, "pod db-n1 cannot be created: exceeded quota: small")
+    assert agent.perform("may-start", context("db", "n1", template=PLAIN)) == result
+    monkeypatch.undo()
     assert agent.perform("may-start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    assert gone(world.kube, "db-n1")
     refuses(Invalid(422, "Invalid", "spec.containers[0].image: Required value"))
+    assert agent.perform("may-start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     result = agent.perform("start", context("db", "n1", template=PLAIN))
     assert (result.waiting, result.rc) == (False, Ocf.ERR_CONFIGURED)
 

@@ -150,7 +150,7 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
 
     def offers() -> int:
         told = [event["text"] for _, event in read_events(store) if event["code"] == "handing_over"]
-        return sum("on another one none" in text for text in told)
+        return sum("had better lead" in text for text in told)
 
     wait_until(lambda: offers() == 1 and not running.leads)
     wait_until(lambda: running.leads)

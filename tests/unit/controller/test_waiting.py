@@ -60,6 +60,16 @@ def test_what_is_asked_meanwhile_is_the_agent_every_two_seconds() -> None:
     assert world.ops("start") == []
 
 
+def test_what_a_watch_has_seen_is_asked_about_at_once() -> None:
+    world = waiting()
+    for _ in range(2):
+        for _ in range(3):
+            world.leader.waiting.wake()
+            world.advance(0.01)
+        assert len(world.ops("may-start")) == 1
+        answer(world, Ocf.ERR_GENERIC)
+
+
 def test_it_starts_as_soon_as_it_may() -> None:
     world = waiting()
     world.advance(2.1)
@@ -74,6 +84,7 @@ def test_what_nobody_can_look_at_is_tried_less_and_less_often() -> None:
     for _ in range(6):
         began = world.time
         while not world.ops("may-start"):
+            world.leader.waiting.wake()
             world.advance(1.0)
         pauses.append(world.time - began)
         answer(world, Ocf.OK)

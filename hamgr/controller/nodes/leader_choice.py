@@ -1,0 +1,17 @@
+"""Which node had better lead: a host that dies with the leader on it is noticed three seconds later. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from hamgr.kube.objects import LABEL_ROLE, Obj, labels_of
+from hamgr.kube.pods import has_ended, is_parked, node_of
+
+
+def has_freer(node: str, others: Iterable[str], pods: Iterable[Obj]) -> bool:
+    """Whether less depends on one of the other nodes. Least depends on one without instances, then on one to which no
+    client is sent to write, as that of a replica. pods: those of the cluster."""
+    running = [pod for pod in pods if not is_parked(pod) and not has_ended(pod)]
+    hosts = {node_of(pod) for pod in running}
+    active = {node_of(pod) for pod in running if LABEL_ROLE in labels_of(pod)}
+    return any((other in active, other in hosts) < (node in active, node in hosts) for other in others)
