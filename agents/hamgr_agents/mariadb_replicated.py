@@ -37,7 +37,7 @@ from hamgr_agents.observation import access, volume_behind
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication.accounts import keep_replica_account
-from hamgr_agents.replication.group import Away, Group, Terms, said
+from hamgr_agents.replication.group import Away, Group, NoPod, Terms, said
 from hamgr_agents.replication.instance_pod import (
     CERTIFICATES,
     NOBODY,
@@ -53,7 +53,7 @@ from hamgr_agents.replication.promotion import Refused, StillApplying, check_suc
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates
-from hamgr_agents.replication.tending import TURN_S, Since, State, tend_master, tend_replica
+from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import look, still_receives
 from hamgr_agents.sql import Login, Session, end_late_session, writing
 
@@ -330,8 +330,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
         master = next((peer.pod_ip for peer in ctx.peers if peer.role == PROMOTED), "")
         try:
-            with Session(self._locate(ctx, ctx.number or 0, ctx.instance)) as session:
+            login = self._locate(ctx, ctx.number or 0, ctx.instance)
+            with Session(login) as session:
                 receives = still_receives(session, master, port_of(ctx))
+            if not receives:
+                stop_reconnecting(login, access(ctx).kube.admit)
         except (pymysql.MySQLError, OSError, Away) as error:
             return ActionResult(Ocf.ERR_GENERIC, said(error))
         return ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "nothing comes from the master")
@@ -383,15 +386,16 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         score = self._score(ctx, record, state)
         attributes = dict(_attributes(ctx, score, state.told, state.reads))
         may_replace = ctx.text("on_divergence") == "reseed" or "order_reseed" in ctx.meta
-        if ctx.interval_ms and (state.stranded or (state.apart and may_replace)):
+        saved = self._saved(ctx, state, group.terms.password) if ctx.interval_ms else None
+        if saved is not None and (state.stranded or (state.apart and may_replace)):
             attributes[f"{SEED}{ctx.instance}"] = state.told
-        if ctx.interval_ms and (saved := self._saved(ctx, state, group.terms.password)):
+        if saved:
             attributes[f"{SAVED}{ctx.instance}"] = saved
         return replace(result, reason=state.told, attributes=attributes)
 
-    def _saved(self, ctx: ActionContext, state: State, key: str) -> str:
+    def _saved(self, ctx: ActionContext, state: State, key: str) -> str | None:
         """What the divergence ledger has of a replica that is kept out, or of a master that was replaced; empty:
-        nothing, or that is not known yet."""
+        nothing, or it cannot be told. None: it is being written, which a restart would cut short."""
         pod = next(self._running(ctx, ctx.number or 0), None)
         if pod is None or not (state.apart or _replaced_by(pod)):
             return ""
@@ -404,7 +408,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return known.value
         try:
             entry = ledger_entry(self._sidecar(ctx, pod, key), name, state.masters if state.apart else None)
-            known = _Known(entry or "", 0.0 if entry is None else inf)
+            if entry is None:
+                return None
+            known = _Known(entry, inf)
         except (OSError, ValueError, KeyError, KubeError) as error:
             ctx.log.warning("ledger_not_read", error=said(error))
             known = _Known("", ctx.clock() + _LEDGER_S)
@@ -540,7 +546,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 return self.login(ctx, address_of(pod), self.password(ctx, pod))
             except (KubeError, KeyError, ValueError) as error:
                 raise Away(f"{name} cannot be asked: {said(error)}") from error
-        raise Away(f"{name} has no pod with an address")
+        raise NoPod(f"{name} has no pod with an address")
 
     def _disk(self, ctx: ActionContext, number: int) -> str:
         """Which disk an instance has, whatever claim or PersistentVolume stands for it; empty: it runs nowhere, or that

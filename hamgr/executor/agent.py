@@ -7,7 +7,6 @@ only stops listening. Each action must be safe to repeat and safe when it comes 
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -59,6 +58,12 @@ def _never() -> bool:
     return False
 
 
+def _logger() -> Any:
+    import structlog  # not for commands that only read an agent's metadata
+
+    return structlog.get_logger("hamgr.agents")
+
+
 def _unknown_mounts(node: str, volume: Volume) -> bool | None:
     del node, volume
     return None
@@ -108,7 +113,7 @@ class ActionContext:
     cache: Cache | None = None
     cancelled: Callable[[], bool] = _never
     cluster: str = "hamgr"
-    log: Any = field(default_factory=lambda: logging.getLogger("hamgr.agents"))
+    log: Any = field(default_factory=_logger)
     options: Mapping[str, str] = field(default_factory=dict)
     unmounted: Callable[[str, Volume], bool | None] = _unknown_mounts
     departed: Callable[[str, str], bool | None] = _unknown_pods

@@ -45,7 +45,8 @@ value is an event."""
 PREFIXES = (STATE, READS, WRITES, SEED, SAVED)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
-from the promoted one since the action began. It changes nothing, and answers within a second."""
+from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get
+ready for a failover before it answers."""
 
 
 @dataclass(frozen=True, slots=True)

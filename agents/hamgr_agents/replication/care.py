@@ -56,7 +56,7 @@ class Replica:
     trouble: str = ""
     armed: bool = False
     gone: bool = False
-    since_s: float = 0.0  # how long the trouble has lasted
+    since_s: float = 0.0  # how long the trouble has lasted; infinite where patience is of no use
 
     def receives(self) -> bool:
         return not self.trouble and not self.gone

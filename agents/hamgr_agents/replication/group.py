@@ -25,6 +25,10 @@ class Away(Exception):
     """An instance cannot be asked; the message says why, beginning with its name."""
 
 
+class NoPod(Away):
+    """An instance has no pod that runs, or only one that is being deleted: it will not be back in a moment."""
+
+
 @dataclass(frozen=True, slots=True)
 class Terms:
     """What the operator has chosen for a set, and the account by which its replicas log in at the master.

@@ -5,19 +5,21 @@ from __future__ import annotations
 import threading
 import time
 from dataclasses import dataclass, field, replace
+from math import inf
 
 from hamgr_agents.replication.care import Do, Master, Replica, Step, next_step
-from hamgr_agents.replication.group import Away, Group, each_at_once, said
+from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.steps import NotYet, acknowledge, applied, follow, stop_receiving, unacknowledged
-from hamgr_agents.replication.view import Replication, Seen, look
-from hamgr_agents.sql import Session, writing
+from hamgr_agents.replication.view import Replication, Seen, look, replication
+from hamgr_agents.sql import Admit, Login, Session, writing
 
 TURN_S = 1.0  # for which another action on the same server is waited for
 _STEPS = 4  # of one turn
 _CATCH_UP_S = 1.0
 _ACCESS_DENIED = 1045
+_UNREACHABLE = 2003
 _NOT_SENT = 1236  # what the master says when it cannot send what comes next; only its words tell why
 _DAMAGED = 1595  # what came is no event: so the master's log may be after a stop while its disk was full
 _GONE = (
@@ -133,7 +135,8 @@ def _replicas(group: Group, record: SetRecord, since: Since) -> dict[int, Replic
     for number, each in found.items():
         name = group.names[number]
         replica = each if isinstance(each, Replica) else Replica(name, trouble=f"does not answer ({said(each)})")
-        made[number] = replace(replica, since_s=since(f"{name} in trouble", bool(replica.trouble)))
+        since_s = since(f"{name} in trouble", bool(replica.trouble))
+        made[number] = replace(replica, since_s=inf if isinstance(each, NoPod) else since_s)
     return made
 
 
@@ -241,6 +244,18 @@ def tend_replica(group: Group, since: Since) -> State:
         except NotYet as error:
             return State(str(error), str(error))
     return _state(group, record, seen, since, "")
+
+
+def stop_reconnecting(login: Login, admit: Admit) -> None:
+    """Have a replica that cannot reach its master try no more; `tend_replica` has it follow once that one answers.
+
+    Ending a thread that is connecting takes MariaDB a second, for which a promotion is not to wait. Raises what
+    sessions raise.
+    """
+    with writing(login, admit, 0.0) as session:
+        now = replication(session)
+        if now is not None and (now.io, now.code) == ("Connecting", _UNREACHABLE):
+            stop_receiving(session)
 
 
 def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:

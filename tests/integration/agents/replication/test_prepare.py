@@ -179,6 +179,12 @@ def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(datab
         for who, name in ((sidecar(address, "wrong"), "stray"), (sidecar(address), "../stray")):
             with pytest.raises((ValueError, OSError)):
                 ledger_entry(who, name)
+        damaged = stray.data / "mysql-bin.999999"
+        damaged.write_text("no binary log")
+        with pytest.raises(OSError, match="could not be made"):
+            wait_until(lambda: ledger_entry(sidecar(address), "damaged", state.masters))
+        damaged.unlink()
+    wait_until(lambda: not list(stray.data.glob("hamgr-saved/damaged*")))
     assert listed == f"1 transaction ({state.apart}) on `app`.`t`, kept in hamgr-saved/stray.sql"
     saved = (stray.data / "hamgr-saved" / "stray.sql").read_text()
     assert ("@1=-7" in saved, "@1=5" in saved) == (True, False)

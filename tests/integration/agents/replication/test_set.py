@@ -19,13 +19,13 @@ from fixtures.replicated_set import ReplicatedSet, Writer
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
-from hamgr_agents.replication.group import Away
+from hamgr_agents.replication.group import Away, NoPod
 from hamgr_agents.replication.gtid import Position
 from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor
 from hamgr_agents.replication.steps import NotYet
-from hamgr_agents.replication.tending import State, tend_master
+from hamgr_agents.replication.tending import State, stop_reconnecting, tend_master
 from hamgr_agents.replication.view import HEARTBEAT_S, look, still_receives
-from hamgr_agents.sql import Session
+from hamgr_agents.sql import Login, Session
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -773,6 +773,36 @@ def test_a_replica_bears_witness_to_an_idle_master_and_not_to_a_frozen_one(datab
         master.signal(signal.SIGSTOP)
         wait_until(lambda: not still_receives(session, "127.0.0.1", master.port))
         assert look(session).replication.io == "Yes"
+
+
+def test_only_a_replica_that_has_lost_its_master_stops_connecting_and_it_follows_again(databases: Databases) -> None:
+    made = started(databases, 2)
+    master, replica = made.databases
+    stop_reconnecting(replica.login(), made.admit)
+    assert made.look(1).replication.io == "Yes"
+    writer = written(made, 0, 20)
+    master.kill()
+    wait_until(lambda: stop_reconnecting(replica.login(), made.admit) or made.look(1).replication.io == "No")
+    assert made.tend(1).fit
+    master.start()
+    made.promote(0)
+    made.settle()
+    assert replica.ids() >= writer.acknowledged
+
+
+@pytest.mark.parametrize(("error", "waits"), [(Away, True), (NoPod, False)])
+def test_writes_do_not_wait_for_a_replica_whose_pod_is_deleted(
+    databases: Databases, error: type[Away], waits: bool
+) -> None:
+    made = started(databases, 2)
+
+    def locate(number: int) -> Login:
+        if number:
+            raise error("db:1 cannot be asked")
+        return made.locate(number)
+
+    tend_master(replace(made.group(0), locate=locate, terms=replace(made.terms, patience_s=600)), made.since)
+    assert (made.look(0).waits, not made.record.alone) == (waits, waits)
 
 
 def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(databases: Databases) -> None:

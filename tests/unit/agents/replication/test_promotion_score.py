@@ -5,10 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import MagicMock, Mock
 
 import pytest
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
+from hamgr_agents.replication.gtid import writers
 from hamgr_agents.replication.promotion import Refused, _last_of
 from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.tending import State
@@ -107,3 +109,19 @@ def test_certificates_are_read_again_once_an_hour() -> None:
     ctx = replace(ctx, params={"tls_secret": "mariadb-tls"})
     times = [agent._is_time_for_certificates(replace(ctx, clock=lambda now=now: now)) for now in (0.0, 3599.0, 3600.0)]
     assert times == [True, False, True]
+
+
+@pytest.mark.parametrize(("entry", "told"), [("1 transaction", {"saved-db:1"}), (OSError("no space"), set())])
+def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
+    pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch, entry: object, told: set[str]
+) -> None:
+    agent = ReplicatedMariaDbAgent()
+    for name in ("Session", "end_late_session", "look"):
+        monkeypatch.setattr(mariadb_replicated, name, MagicMock())
+    monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: State("kept out", apart=writers("0-2-7")))
+    monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, entry]))
+    monkeypatch.setattr(agent, "_group", Mock())
+    monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "spec": {}}]))
+    ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
+    for wanted in (set(), {"seed-db:1", *told}):
+        assert agent._tended(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
