@@ -133,3 +133,15 @@ spec:
     - name: mysql
       port: 3306
       targetPort: mysql
+---
+# `kubectl drain` cordons a node and evicts its pods at once. This has it wait until hamgr has switched over.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: mariadb-master
+spec:
+  minAvailable: 1
+  selector:
+    matchLabels:
+      hamgr.io/resource: mariadb
+      hamgr.io/role: active

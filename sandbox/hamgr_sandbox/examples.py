@@ -18,6 +18,7 @@ _COLLECTIONS = {
     "Deployment": "/apis/apps/v1/namespaces/default/deployments",
     "StatefulSet": "/apis/apps/v1/namespaces/default/statefulsets",
     "Service": "/api/v1/namespaces/default/services",
+    "PodDisruptionBudget": "/apis/policy/v1/namespaces/default/poddisruptionbudgets",
 }
 
 

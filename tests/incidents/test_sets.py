@@ -8,6 +8,7 @@ has the same rows. The outages are printed, not asserted: docs/performance.md ha
 from __future__ import annotations
 
 import signal
+import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -21,7 +22,7 @@ from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.examples import REPLICATED, REPLICATED_THREE
-from hamgr_sandbox.node.containers import kill_container
+from hamgr_sandbox.node.containers import kill_container, known_containers
 from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
 
@@ -64,6 +65,12 @@ def _signal(stage: SetCluster, pod: dict[str, Any], number: signal.Signals) -> N
     """Send a signal to a pod's server."""
     root = stage.sandbox.layout.node(_host(pod)) / "kubelet"
     assert kill_container(root, NAMESPACE, pod["metadata"]["name"], "mariadb", number)
+
+
+def _servers(stage: SetCluster, pod: dict[str, Any]) -> set[str]:
+    """The containers that a pod's server has had, as its node knows them."""
+    found = known_containers(stage.sandbox.layout.node(_host(pod)) / "kubelet")
+    return {each.id for each in found if (each.pod, each.name) == (pod["metadata"]["name"], "mariadb")}
 
 
 def _dump(stage: SetCluster) -> pymysql.Connection[pymysql.cursors.Cursor]:
@@ -135,10 +142,9 @@ def _master_and_best_replica(stage: SetCluster) -> None:
 
 
 def _drained(stage: SetCluster) -> None:
-    """As `kubectl drain` begins."""
     node = _host(stage.instance(master=True))
-    stage.request("patch", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
-    stage.wait(lambda: any(_host(pod) != node for pod in stage.pods("hamgr.io/role=active")), 60, "the role to move")
+    drain = ["drain", node, "--force", "--ignore-daemonsets", "--timeout=60s"]
+    subprocess.run(["kubectl", "--kubeconfig", stage.sandbox.kubeconfig, *drain], check=True)
     stage.request("patch", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": False}})
 
 
@@ -178,8 +184,14 @@ def _frozen(stage: SetCluster) -> None:
 def _started_by_the_kubelet(stage: SetCluster) -> None:
     pod = stage.instance(master=True)
     node = _host(pod)
+    before = _servers(stage, pod)
+
+    def crash_and_restart() -> None:
+        _signal(stage, pod, signal.SIGKILL)
+        stage.wait(lambda: _servers(stage, pod) - before, 10, "the kubelet to start the server again")
+
     stage.sandbox.partition(node)
-    stage.later(1.5, lambda: _signal(stage, pod, signal.SIGKILL))
+    stage.later(0.5, crash_and_restart)  # while it still has its disk
     stage.later(12, lambda: stage.sandbox.heal(node))
 
 
@@ -236,7 +248,7 @@ def _new_template(stage: SetCluster) -> None:
 _ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
 PAIR = (
     Incident("false alarm about the master's host", _false_alarm, "still sends to", stays=True),
-    Incident("master's node cordoned", _drained, "has written", stays=False),
+    Incident("master's node drained", _drained, "has written", stays=False),
     Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
