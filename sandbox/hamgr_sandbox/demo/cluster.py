@@ -178,6 +178,12 @@ class DemoCluster:
             return ""
         return "" if entry is None else str(entry.value["node"])
 
+    def is_led_from_elsewhere(self) -> bool:
+        """Whether all is quiet, and the leader on another node than the pod that clients write to."""
+        leader, status = self.leader(), self.status()
+        is_in_office = status is not None and status.leader == leader
+        return is_in_office and self.quiet() and leader != self.active_pod()["spec"]["nodeName"]
+
     def events(self) -> list[Event]:
         """Everything the leaders have told so far."""
         if self._store is None:

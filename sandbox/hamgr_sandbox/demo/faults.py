@@ -33,6 +33,7 @@ class Act:
     pacemaker: str = "-"
     mend: Callable[[DemoCluster, str], None] = lambda _stage, _where: None
     cuts_off: bool = False  # the old database runs on, cut off
+    at_rest: bool = False  # not before the leader has left the database's host, as it does after a failover
     needs_hamgr: bool = False  # plain Kubernetes has no such thing
     needs_root: str = ""
     clients: int = 1
@@ -143,6 +144,7 @@ SINGLE_ACTS = (
         kubernetes="> 900 s",
         pacemaker="9.5 s",
         strike=_on_active_host(Sandbox.crash),
+        at_rest=True,
         mend=lambda stage, node: stage.sandbox.start(node),
     ),
     Act(
@@ -152,6 +154,7 @@ SINGLE_ACTS = (
         bound_s=9.0,
         pacemaker="9.6 s",
         strike=_on_active_host(Sandbox.partition),
+        at_rest=True,
         mend=lambda stage, node: stage.sandbox.heal(node),
         cuts_off=True,
         needs_root=_NETWORKS_NEED_ROOT,
@@ -191,6 +194,7 @@ REPLICATED_ACTS = (
         deed="power off: {where}, where the master runs",
         bound_s=4.0,
         strike=_on_active_host(Sandbox.crash),
+        at_rest=True,
         mend=lambda stage, node: stage.sandbox.start(node),
     ),
     Act(
@@ -199,6 +203,7 @@ REPLICATED_ACTS = (
         deed="network cut: {where}; the master runs on there, and a client beside it goes on writing",
         bound_s=4.5,
         strike=_on_active_host(Sandbox.partition),
+        at_rest=True,
         mend=lambda stage, node: stage.sandbox.heal(node),
         cuts_off=True,
         needs_root=_NETWORKS_NEED_ROOT,

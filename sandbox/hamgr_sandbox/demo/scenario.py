@@ -6,11 +6,11 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import datetime
 
 from hamgr.api.events import Event
-from hamgr_sandbox.demo.cluster import DemoCluster
+from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
 from hamgr_sandbox.demo.display import Display
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.result import Result, Step
@@ -24,6 +24,7 @@ CREATE = (
 _BEFORE_S = 2.0  # of undisturbed writing before a fault
 _AFTER_S = 3.0  # and after the last outage
 _INSIDE_FIRST = 1_000_000_000  # plus the number of the act's first row: no number is ever used twice
+_HAND_OVER_S = 20.0  # a leader leaves the host of a database ten seconds after its last transition
 _CALM_S = 120.0  # until a cluster is whole again after a fault was undone
 
 
@@ -39,6 +40,9 @@ def play(stage: DemoCluster, act: Act, number: int, teller: Display, patience_s:
     number: of the first row that the client writes. patience_s: when to give up waiting for the database.
     """
     stage.wait(stage.quiet, max(_CALM_S, patience_s), stage.calm)
+    if act.at_rest and stage.hamgr:
+        with suppress(NotInTime):  # the figure tells then
+            stage.wait(stage.is_led_from_elsewhere, _HAND_OVER_S, "the leader to leave the database's host")
     clients = Clients(stage.connect, act.clients, number)
     clients.start()
     try:
