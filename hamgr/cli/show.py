@@ -22,6 +22,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.config import operation
 from hamgr.cli.render.table import table
 from hamgr.clusterfile.agents import name_of
+from hamgr.controller.state.foresight import roles_of
 
 _SECRET = "***"
 
@@ -63,7 +64,7 @@ def _resources(live: Live) -> Iterator[dict[str, Any]]:
     def row(resource: Any, within: str) -> dict[str, Any]:
         kind = type(resource).__name__.lower()
         agent = name_of(resource.agent) if isinstance(resource, Primitive) else kind
-        nodes = {node for part in live.parts(resource.id) for node in places.get(part, {})}
+        nodes = roles_of(places, live.parts(resource.id))
         return {"resource": resource.id, "agent": agent, "in": within, "nodes": sorted(nodes)}
 
     for top in live.cib().resources:
@@ -99,7 +100,7 @@ def show(ctx: click.Context, resource: str, everything: bool, output: str) -> in
     primitive = found if isinstance(found, Primitive) else None
     params = {} if primitive is None else _params(primitive, live)
     places = live.places()
-    where = {part: places.get(part, {}) for part in live.parts(resource)}
+    where = {part: roles_of(places, [part]) for part in live.parts(resource)}
     if output != TEXT:
         document = {
             "resource": resource,

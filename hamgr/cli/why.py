@@ -9,10 +9,11 @@ import click
 from hamgr.api.exits import Exit
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
-from hamgr.cli.live import Live, read_live
+from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
+from hamgr.controller.state.foresight import runs
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -125,7 +126,7 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
     finally:
         store.close()
     live.require_resource(resource)
-    there = placed(live, resource)
+    there = runs(live.cib(), resource, live.now)
     if output != TEXT:
         click.echo(as_document({"resource": resource, "nodes": there}, output))
     else:
@@ -134,12 +135,3 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
         if not there:
             click.echo(f"{resource} runs nowhere: hamgr why {resource}", err=True)
     return Exit.OK if there else Exit.NO_OBJECT
-
-
-def placed(live: Live, resource: str) -> dict[str, str]:
-    """The nodes of a resource with its role there; a group is where the last of its members is that runs."""
-    found: dict[str, str] = {}
-    for name in live.parts(resource):
-        for node, role in live.places().get(name, {}).items():
-            found[node] = "Promoted" if "Promoted" in (role, found.get(node)) else role
-    return found

@@ -153,6 +153,7 @@ def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
         done = kvs.live.hamgr("move", "set", there, "--promoted")
         assert done.returncode == 0, done.stderr
         kvs.live.wait(lambda: kvs.promoted()[1] == there and kvs.whole())
+    assert re.search(rf"{there}\W+Promoted", kvs.live.hamgr("locate", "set").stdout)
     kvs.live.hamgr("clear", "set")
     assert {name: kvs.uid(name) for name in pods} == pods
 

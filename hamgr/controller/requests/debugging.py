@@ -21,7 +21,7 @@ from hamgr.controller.execution.awaited import LeftOff
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.foresight import obstacle, places
+from hamgr.controller.state.foresight import obstacle, places, roles_of
 from hamgr.controller.transition import one_action
 from hamgr.controller.tree import tree, whole_of
 from hamgr.executor.operations import Op, OpResult
@@ -165,7 +165,7 @@ class Debugging:
     def _why_not(self, order: api.Debug, cib: Cib) -> str:
         """Why the cluster would not do it."""
         resource, task, now = order.resource, order.task, int(self._parts.now())
-        there = places(self._cluster.cib(), now).get(resource, {})
+        there = roles_of(places(self._cluster.cib(), now), [resource])
         on = f" on {order.node}" if order.node else ""
         running = f"{resource} runs on {' and '.join(there)}" if there else f"{resource} runs nowhere"
         if task in ("stop", "demote") or (task == "start" and (order.node in there or (there and not order.node))):

@@ -346,6 +346,12 @@ class RequestHandlers:
     def _move(self, order: api.Move, by: str) -> api.Constrained:
         self._resource(order.resource)
         self._staying_node(order.node)
+        if not (order.role or order.anyway) and sets.is_replicated(self._parts, order.resource):
+            text = (
+                f"all instances of {order.resource} would be stopped for that. Nothing was changed; `--promoted` moves "
+                f"the role, `hamgr ban {order.resource} NODE` the instance there, `--anyway` all of them"
+            )
+            raise Refusal(text, Exit.USAGE)
         return self._orders.move(order, by)
 
     def _ban(self, order: api.Ban, by: str) -> api.Constrained:

@@ -12,9 +12,10 @@ from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.cib import history
 from hamgr.cib.model import Cib, Ticket, TicketConstraint
+from hamgr.cib.roles import UNPROMOTED
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.controller.state.foresight import foresee, nodes_of, obstacle, parts, runs
+from hamgr.controller.state.foresight import foresee, obstacle, parts, roles_of, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
 
@@ -73,7 +74,7 @@ class Orders:
                 raise Refusal(
                     f"{text}`hamgr why {order.resource}` says why, `--anyway` bans it all the same", Exit.ERROR
                 )
-            if order.node in is_up:
+            if order.node in is_up and is_up[order.node] != UNPROMOTED:
                 self._refuse_before_fences(order.resource, "`--anyway` bans it all the same")
         name = f"cli-ban-{order.resource}-on-{order.node}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
@@ -103,7 +104,7 @@ class Orders:
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)
         places = foresee(cib, int(self._now())).places
-        return bool(nodes_of(places, parts(cib, resource)))
+        return bool(roles_of(places, parts(cib, resource)))
 
     def set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         """Set a node's attribute. Raises Refusal for those that have verbs, and for hamgr's own."""

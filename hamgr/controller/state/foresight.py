@@ -9,6 +9,7 @@ from typing import Any
 from hamgr.api.incidents import interrupts, stops
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
+from hamgr.cib.roles import PROMOTED
 from hamgr.controller.state.overrides import Override, Overrides
 from hamgr.controller.transition.decisions import facts
 from hamgr.controller.tree import tree
@@ -63,7 +64,7 @@ def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:
 def obstacle(cib: Cib, resource: str, node: str, role: str, now: int) -> str:
     """Why a resource would not be on a node, asked with the order that sends it there; empty: it would be."""
     there = places(execute(cib, schedule(cib, now), now).cib, now)
-    if node in nodes_of(there, parts(cib, resource), role):
+    if _is_on(roles_of(there, parts(cib, resource)), node, role):
         return ""
     for account in accounts(run(cib, now, explain=True), resource):
         if account.circumstances:
@@ -88,15 +89,28 @@ def parts(cib: Cib, resource: str) -> tuple[str, ...]:
     return tuple(leaf.id for part in found for leaf in tree(part) if isinstance(leaf, Primitive))
 
 
-def nodes_of(there: Mapping[str, Mapping[str, str]], primitives: Collection[str], role: str = "") -> set[str]:
-    """Of such `places` the nodes with one of these primitives, or a numbered instance of one. role: empty for any."""
-    found = (on for name, on in there.items() if base_of(name) in primitives)
-    return {node for on in found for node in on if role in ("", on[node])}
+def roles_of(there: Mapping[str, Mapping[str, str]], primitives: Collection[str]) -> dict[str, str]:
+    """Of such `places` the nodes with one of these primitives or a numbered instance of one, and the highest role."""
+    found: dict[str, str] = {}
+    for name, on in there.items():
+        if name in primitives or base_of(name) in primitives:
+            found |= {node: role for node, role in on.items() if found.get(node) != PROMOTED}
+    return found
 
 
-def runs(cib: Cib, resource: str, now: int, role: str = "") -> set[str]:
-    """The nodes on which anything of a resource is on record as running. role: empty for any."""
-    return nodes_of(places(cib, now), parts(cib, resource), role)
+def runs(cib: Cib, resource: str, now: int) -> dict[str, str]:
+    """The nodes on which anything of a resource is on record as running, with its role there."""
+    return roles_of(places(cib, now), parts(cib, resource))
+
+
+def _is_on(roles: Mapping[str, str], node: str, role: str) -> bool:
+    """role: empty for any."""
+    return node in roles and role in ("", roles[node])
+
+
+def _is_settled(cib: Cib, resource: str, now: int) -> bool:
+    """Whether the scheduler has nothing left to do about it: a set gets where it is going in several transitions."""
+    return {base_of(line.resource) for line in schedule(cib, now).summary}.isdisjoint(parts(cib, resource))
 
 
 def fulfilled(
@@ -118,7 +132,8 @@ def fulfilled(
         if busy.intersection(parts(cib, resource)):
             continue
         if isinstance(order, Override):
-            is_done = (order.node in runs(cib, order.resource, now, order.role)) is (order.score > 0)
+            is_there = _is_on(runs(cib, resource, now), order.node, order.role)
+            is_done = is_there is (order.score > 0) and _is_settled(cib, resource, now)
         else:
             is_done = not runs(cib, resource, now)  # a restart: it is stopped, and may run again
         if is_done:

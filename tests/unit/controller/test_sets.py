@@ -22,7 +22,9 @@ from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.placement.node_constraints import CORDONED, NodeRule, located
 from hamgr.controller.placement.spread import spread
 from hamgr.controller.requests import sets
+from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.orders import doing
+from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.state.peers import Peers
@@ -39,6 +41,7 @@ from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
+from hamgr.store.requests import Request
 
 REGISTRY = Registry()
 POD = Agent("ocf", "dummy", "hamgr")
@@ -795,3 +798,20 @@ def test_an_order_for_once_holds_until_the_role_is_where_it_says() -> None:
         assert holds(Overrides().prefer("set", peer.node, PROMOTED, None)) is (peer.role != PROMOTED)
         assert holds(Overrides().ban("set", peer.node, PROMOTED, None)) is (peer.role == PROMOTED)
         assert holds(Overrides().ban("set", peer.node, "", None))
+
+
+def ordered(world: World, kind: str, **body: object) -> None:
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(Request("1", kind, body, "anna", 0.0))
+
+
+def test_a_ban_for_once_holds_until_the_instance_runs_elsewhere() -> None:
+    world = SetWorld.at_rest(TEXT.replace("clone-max: 3", "clone-max: 2"))
+    node = master_of(world).node
+    ordered(world, "ban", resource="set", node=node, once=True)
+    world.until(lambda: world.transitions.idle and not world.cluster_state.overrides.entries())
+    assert {peer.node for peer in world.parts.peers.of("db")} == {"n1", "n2", "n3"} - {node}
+
+
+def test_a_whole_set_is_not_moved_by_a_forgotten_option() -> None:
+    with pytest.raises(Refusal, match="`--promoted` moves the role"):
+        ordered(SetWorld.at_rest(TEXT), "move", resource="set", node="n1")
