@@ -20,6 +20,7 @@ from hamgr.kube.objects import PV, PVC, SERVICE
 AWAITED = (PVC, PV, SERVICE)  # of what a start may wait for, the kinds that are watched
 MAY_START = "may-start"  # the task, and the key of operations that belong to no transition
 _ASK_S = 2.0
+_DEBOUNCE_S = 0.2
 _LONGEST_S = 30.0
 _TIMEOUT_MS = 10_000
 
@@ -69,7 +70,7 @@ class Waiting:
         """An object of an `AWAITED` kind has changed: it may be the one that was missing."""
         for wait in self._waits.values():
             if wait.is_missing:
-                wait.due = self._clock()
+                wait.due = min(wait.due, self._clock() + _DEBOUNCE_S)
 
     def ask(self) -> None:
         """Have the agents look whose time has come."""

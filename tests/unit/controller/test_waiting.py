@@ -65,7 +65,7 @@ def test_what_a_watch_has_seen_is_asked_about_at_once() -> None:
     for _ in range(2):
         for _ in range(3):
             world.leader.waiting.wake()
-            world.advance(0.01)
+            world.advance(0.25)
         assert len(world.ops("may-start")) == 1
         answer(world, Ocf.ERR_GENERIC)
 
