@@ -73,7 +73,7 @@ campaign-faults: setup ## N random fault schedules on the sandbox with audits af
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: nothing lost, nothing grows
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
 
-incidents: setup ## master and slave on MariaDB through seventeen incidents, each with its outcome; the other examples (PYTEST_ARGS="-k switchover")
+incidents: setup ## master and slave on MariaDB through eighteen incidents, each with its outcome; the other examples (PYTEST_ARGS="-k switchover")
 	@$(BIN)/pytest -q -s tests/incidents $(PYTEST_ARGS)
 
 campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each

@@ -63,6 +63,7 @@ _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, whi
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
 _START_S = 120.0
 _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
+_BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
 _HOUR_S = 3600.0
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
 
@@ -361,7 +362,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             record = group.record()
             writable = not seen.read_only
             if ctx.interval_ms and promoted and not writable and record.master == group.me:
-                result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason)
+                result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason, acted=True)
                 writable = True
             if not ctx.interval_ms and writable:  # a probe only looks
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, attributes=_attributes(ctx, _MASTER, "", ""))
@@ -406,12 +407,16 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             of, known = self._ledger.get(ctx.instance, ("", _Known("", 0.0)))
         if of == name and known.until > ctx.clock():
             return known.value
+        silent = f"the sidecar of {ctx.instance} is silent"
         try:
             entry = ledger_entry(self._sidecar(ctx, pod, key), name, state.masters if state.apart else None)
+            self._since(silent, False)
             if entry is None:
                 return None
             known = _Known(entry, inf)
         except (OSError, ValueError, KeyError, KubeError) as error:
+            if isinstance(error, TimeoutError) and self._since(silent, True) < _BUSY_S:
+                return None
             ctx.log.warning("ledger_not_read", error=said(error))
             known = _Known("", ctx.clock() + _LEDGER_S)
         with self._guard:

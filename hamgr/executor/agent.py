@@ -37,6 +37,7 @@ class ActionResult:
     again once the action ``may-start`` (`Agent.may_start`) says that it may be. Of a promotion or demotion that was
     refused: the instance has the role that it had before, whatever was begun is undone. That is no failure either: the
     scheduler is asked again, at once when the attributes say something new (such as a promotion score).
+    ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event.
     """
 
     rc: Ocf
@@ -44,6 +45,7 @@ class ActionResult:
     attributes: Mapping[str, str | None] = field(default_factory=dict)
     heard: bool = False
     waiting: bool = False
+    acted: bool = False
 
 
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false

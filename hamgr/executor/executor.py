@@ -543,6 +543,7 @@ class Executor:
                 queue_ms=round((run.started_at - run.queued_at) * 1000),
                 attributes=result.attributes,
                 waiting=result.waiting,
+                acted=result.acted,
                 before_at=run.before_at,
             )
             try:
@@ -558,7 +559,7 @@ class Executor:
             if recurring is None:
                 return False
             run.before_at, recurring.reported_at = recurring.reported_at, began
-            if recurring.reported == said:
+            if recurring.reported == said and not result.acted:
                 return False
             recurring.reported = said
             run.ops = [recurring.op]

@@ -60,3 +60,4 @@ class OpResult:
     attributes: Mapping[str, str | None] = field(default_factory=dict)
     waiting: bool = False  # as in `ActionResult`
     before_at: float = 0.0  # of a monitor that has news: when the last run began that still said as before; 0: none did
+    acted: bool = False  # as in `ActionResult`

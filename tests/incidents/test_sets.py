@@ -141,6 +141,10 @@ def _master_and_best_replica(stage: SetCluster) -> None:
     _signal(stage, other, signal.SIGKILL)  # with what has come for it meanwhile
 
 
+def _killed(stage: SetCluster) -> None:
+    _signal(stage, stage.instance(master=True), signal.SIGKILL)
+
+
 def _drained(stage: SetCluster) -> None:
     node = _host(stage.instance(master=True))
     drain = ["drain", node, "--force", "--ignore-daemonsets", "--timeout=60s"]
@@ -248,6 +252,7 @@ def _new_template(stage: SetCluster) -> None:
 _ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
 PAIR = (
     Incident("false alarm about the master's host", _false_alarm, "still sends to", stays=True),
+    Incident("master killed", _killed, _ITS_DISK, stays=True),
     Incident("master's node drained", _drained, "has written", stays=False),
     Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),

@@ -239,7 +239,8 @@ def tend_replica(group: Group, since: Since) -> State:
     if not master.read_only and not _follows(group, record, seen.replication):
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
-                _rejoin(group, session, record, look(session), master)
+                if not _reconnected(group, session, record):
+                    _rejoin(group, session, record, look(session), master)
                 seen = look(session)
         except NotYet as error:
             return State(str(error), str(error))
@@ -285,6 +286,18 @@ def _follows(group: Group, record: SetRecord, now: Replication | None) -> bool:
         return False
     known = group.me in record.armed and group.me not in record.unheard
     return bool(now.code and not now.sql) or (now.sql and now.io != "No" and known)
+
+
+def _reconnected(group: Group, session: Session, record: SetRecord) -> bool:
+    """Undo `stop_reconnecting`, if nothing else keeps it from following. It is applying, so nothing is thrown away, and
+    writes need not wait until one that lags has applied all."""
+    now = replication(session)
+    if now is None or (now.io, now.code, now.sql) != ("No", _UNREACHABLE, True):
+        return False
+    if not _follows(group, record, replace(now, io="Connecting")) or group.record() != record:
+        return False
+    session.run("START SLAVE IO_THREAD")
+    return True
 
 
 def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, master: Seen) -> None:

@@ -59,7 +59,7 @@ class EventRecorder:
         outcome = "failed" if failed else "found it degraded" if degraded else "ok"
         reason = f": {result.reason}" if result.reason else ""
         text = f"{op.task} of {op.name} on {op.node} {outcome} after {result.exec_ms / 1000:.2f} s{reason}"
-        if failed or degraded or op.task != "monitor":
+        if failed or degraded or result.acted or op.task != "monitor":
             self.emit(
                 "operation",
                 text,

@@ -302,6 +302,13 @@ def test_a_monitor_reports_first_and_then_changes_alone(bench: Bench) -> None:
     assert bench.silent()
 
 
+def test_a_monitor_that_has_acted_reports_though_it_finds_the_same(bench: Bench) -> None:
+    bench.agent.behaviors["monitor"] = lambda _: ActionResult(Ocf.OK, acted=len(bench.agent.calls) == 3)
+    bench.executor.schedule_recurring(op("monitor", interval_ms=10))
+    assert [bench.result().acted, bench.result().acted] == [False, True]
+    assert bench.silent()
+
+
 def test_a_monitor_asked_for_again_reports_again(bench: Bench) -> None:
     bench.executor.schedule_recurring(op("monitor", interval_ms=60_000, key="old"))
     assert bench.result().op.key == "old"

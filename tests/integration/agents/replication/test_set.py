@@ -780,14 +780,20 @@ def test_only_a_replica_that_has_lost_its_master_stops_connecting_and_it_follows
     master, replica = made.databases
     stop_reconnecting(replica.login(), made.admit)
     assert made.look(1).replication.io == "Yes"
-    writer = written(made, 0, 20)
+    with replica.session() as dump:  # it lags: to follow anew it would have to apply all first
+        dump.run("LOCK TABLES app.t READ")
+        writer = written(made, 0, 20)
+        master.kill()
+        wait_until(lambda: stop_reconnecting(replica.login(), made.admit) or made.look(1).replication.io == "No")
+        assert made.tend(1).fit
+        master.start()
+        made.promote(0)
+        made.tend(1)
+        later = written(made, 0, 20, first=1_000_000)
     master.kill()
-    wait_until(lambda: stop_reconnecting(replica.login(), made.admit) or made.look(1).replication.io == "No")
-    assert made.tend(1).fit
-    master.start()
-    made.promote(0)
-    made.settle()
-    assert replica.ids() >= writer.acknowledged
+    made.gone.add(0)
+    made.promote(1)
+    assert replica.ids() >= writer.acknowledged | later.acknowledged
 
 
 @pytest.mark.parametrize(("error", "waits"), [(Away, True), (NoPod, False)])

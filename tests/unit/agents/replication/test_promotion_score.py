@@ -10,6 +10,7 @@ from unittest.mock import MagicMock, Mock
 import pytest
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
+from hamgr_agents.replication.group import NoPod
 from hamgr_agents.replication.gtid import writers
 from hamgr_agents.replication.promotion import Refused, _last_of
 from hamgr_agents.replication.record import SetRecord
@@ -31,6 +32,8 @@ def test_the_master_on_record_may_be_an_instance_that_clone_max_no_longer_has(mo
     known: Any = {"cache": cache, "kube": SimpleNamespace(admit=None)}
     group = agent._group(ActionContext("db", "n2", instance="db:1", peers=(MASTER, REPLICA), **known))
     assert _last_of(group, 2) is None
+    with pytest.raises(NoPod):
+        group.locate(0)
     assert (group.is_gone(2), group.is_gone(0)) == (True, False)
 
 
@@ -119,9 +122,22 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     for name in ("Session", "end_late_session", "look"):
         monkeypatch.setattr(mariadb_replicated, name, MagicMock())
     monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: State("kept out", apart=writers("0-2-7")))
-    monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, entry]))
+    monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, TimeoutError(), entry]))
     monkeypatch.setattr(agent, "_group", Mock())
     monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
-    for wanted in (set(), {"seed-db:1", *told}):
+    for wanted in (set(), set(), {"seed-db:1", *told}):
         assert agent._tended(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
+
+
+@pytest.mark.parametrize("receives", [True, False])
+def test_a_witness_that_hears_nothing_gets_ready_for_a_failover(
+    monkeypatch: pytest.MonkeyPatch, receives: bool
+) -> None:
+    agent, stop = ReplicatedMariaDbAgent(), Mock()
+    monkeypatch.setattr(mariadb_replicated, "Session", MagicMock())
+    monkeypatch.setattr(mariadb_replicated, "still_receives", lambda *_: receives)
+    monkeypatch.setattr(mariadb_replicated, "stop_reconnecting", stop)
+    monkeypatch.setattr(agent, "_locate", Mock())
+    result = agent.witness(ActionContext("db", "n2", instance="db:1", kube=Mock(), cache=Mock()))
+    assert (result.rc is Ocf.OK, stop.called) == (receives, not receives)
