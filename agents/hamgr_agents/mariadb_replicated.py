@@ -49,6 +49,7 @@ from hamgr_agents.replication.instance_pod import (
     data_claim,
     with_instance,
 )
+from hamgr_agents.replication.ledger import Entry, entry_for
 from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
@@ -174,6 +175,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, float, float]] = {}  # instance: its pod, and as `_prepared`
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
+        self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
         self._certificates: dict[str, float] = {}  # instance: when its server has read its own last
 
     # -- its pod -------------------------------------------------------------------------------------------------
@@ -401,15 +403,17 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if pod is None or not (state.apart or _replaced_by(pod)):
             return ""
         name = f"replaced-{_replaced_by(pod).partition('@')[0]}"
-        if state.apart:
-            name = f"diverged-{str(state.apart).replace(',', '-')[:100]}"
+        own, beyond = None, None
         with self._guard:
+            if state.apart:
+                own = entry_for(self._diverged.get(ctx.instance), uid_of(pod), state.apart, ctx.clock())
+                self._diverged[ctx.instance], name, beyond = own, own.name, state.masters.joined(own.before)
             of, known = self._ledger.get(ctx.instance, ("", _Known("", 0.0)))
-        if of == name and known.until > ctx.clock():
+        if of == name and known.until > ctx.clock() and (own is None or own.written is not None):
             return known.value
         silent = f"the sidecar of {ctx.instance} is silent"
         try:
-            entry = ledger_entry(self._sidecar(ctx, pod, key), name, state.masters if state.apart else None)
+            entry = ledger_entry(self._sidecar(ctx, pod, key), name, beyond)
             self._since(silent, False)
             if entry is None:
                 return None
@@ -421,6 +425,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             known = _Known("", ctx.clock() + _LEDGER_S)
         with self._guard:
             self._ledger[ctx.instance] = name, known
+            if own is not None:
+                own.written = known.until == inf
         return known.value
 
     def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:

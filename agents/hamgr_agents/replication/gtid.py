@@ -42,6 +42,10 @@ class Writers:
         extra = {who: sequence for who, sequence in self.last.items() if sequence > other.last.get(who, 0)}
         return Writers(extra)
 
+    def joined(self, other: Writers) -> Writers:
+        """All that either has seen."""
+        return Writers({**self.last, **other.beyond(self).last})
+
     def astray(self, server: int, began: Position) -> Writers:
         """What is here of after ``began`` and no part of the history that ``server`` has gone on with from there.
 

@@ -124,10 +124,42 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: State("kept out", apart=writers("0-2-7")))
     monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, TimeoutError(), entry]))
     monkeypatch.setattr(agent, "_group", Mock())
-    monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "spec": {}}]))
+    monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
         assert agent._tended(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
+
+
+def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each monitor asked for another file with all of it, and none waited for its answer."""
+    agent, pod = ReplicatedMariaDbAgent(), {"metadata": {"uid": "first"}, "spec": {}}
+    files: dict[str, str] = {}
+
+    def ledger_entry(_sidecar: object, name: str, beyond: object) -> str | None:
+        is_there = name in files
+        files.setdefault(name, str(beyond))
+        return name if is_there else None
+
+    def monitor(second: int) -> tuple[str | None, bool]:
+        state = State("kept out", apart=writers(f"0-2-{7 + second}"), masters=writers("0-1-6"))
+        monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: state)
+        said = agent._tended(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
+        return said.get("saved-db:1"), "seed-db:1" in said
+
+    for name in ("Session", "end_late_session", "look"):
+        monkeypatch.setattr(mariadb_replicated, name, MagicMock())
+    monkeypatch.setattr(mariadb_replicated, "ledger_entry", ledger_entry)
+    monkeypatch.setattr(agent, "_group", Mock())
+    monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
+    ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
+    assert [monitor(0), monitor(100)] == [(None, False), ("diverged-0-2-7", True)]
+    for second in range(120, 3600, 40):
+        monitor(second)
+    assert len(files) == 6
+    assert list(files.items())[:2] == [("diverged-0-2-7", "0-1-6"), ("diverged-0-2-127", "0-1-6,0-2-7")]
+    pod["metadata"] = {"uid": "after the copy"}
+    monitor(3600)
+    assert files["diverged-0-2-3607"] == "0-1-6"
 
 
 @pytest.mark.parametrize("receives", [True, False])
