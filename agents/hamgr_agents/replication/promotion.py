@@ -73,7 +73,7 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
                     _compare(group, record, look(session))
                 return _go_on(group, session, record)
             if master is not None and asked is not None and (last := asked.result()) is not None:
-                return _take_over(group, session, master, last, until)
+                return _take_over(group, session, master, last, until, accepted_by)
             return _succeed(group, session, record, until, accepted_by, patient=patient)
 
 
@@ -133,7 +133,7 @@ def _last_of(group: Group, master: int) -> Seen | None:
     return seen
 
 
-def _take_over(group: Group, session: Session, master: int, seen: Seen, until: float) -> Promoted:
+def _take_over(group: Group, session: Session, master: int, seen: Seen, until: float, accepted_by: str) -> Promoted:
     """Of a master that answers and has ended its clients: this one needs what it has written. Raises Refused."""
     name, old = group.name(group.me), group.name(master)
     record, last = group.record(), seen.written
@@ -154,7 +154,15 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
             raise Refused(f"{name} receives nothing from {old}, and lacks {missing} of its transactions", master)
         if left(until) <= 0:
             raise Refused(f"{name} has not caught up with {old} in the time that there was: {old} goes on", master)
-    _become_master(group, session)
+    own = look(session)
+    # One that follows nobody was promoted since, whatever the record says: what it has written is the set's.
+    apart = own.replication is not None and own.state.beyond(seen.state)
+    errant = f"has transactions that {old} never had, up to {apart}"
+    if apart and not accepted_by:
+        raise Refused(f"{name} {errant}: {old} goes on", master)
+    _become_master(group, session, own)
+    if apart:
+        return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
 
 
@@ -188,7 +196,7 @@ def _succeed(
             raise Refused(why, record.master)
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
-    _become_master(group, session, missing.keys())
+    _become_master(group, session, look(session), missing.keys())
     return Promoted(judged.reason, judged.lost)
 
 
@@ -201,10 +209,9 @@ def _is_back(group: Group, master: int) -> bool:
         return False
 
 
-def _become_master(group: Group, session: Session, unheard: Collection[int] = ()) -> None:
+def _become_master(group: Group, session: Session, seen: Seen, unheard: Collection[int] = ()) -> None:
     """On record before it takes writes: whatever comes in between, its predecessor is replaced from then on."""
     alone = f"{group.names[group.me]} has just been promoted"
-    seen = look(session)
     at, disk = str(seen.written), group.disk(group.me)
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
         stopped = pool.submit(stop_following, session)

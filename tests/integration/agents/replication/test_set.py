@@ -830,6 +830,20 @@ def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(d
         check_successor(made.group(0), 1)
 
 
+def test_a_replica_that_is_written_to_in_the_middle_of_a_switchover_is_promoted_by_order_alone(
+    databases: Databases,
+) -> None:
+    made = started(databases, 2)
+    made.demote(0)
+    made.databases[1].sql("INSERT INTO app.t VALUES (-1, 1)")
+    with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-1") as refused:
+        made.promote(1)
+    assert (refused.value.better, made.record.master, made.look(1).read_only) == (0, 0, True)
+    assert "goes on as the master" in made.promote(0).reason
+    made.demote(0)
+    assert "by order of anna, though it has transactions that db:0" in made.promote(1, accepted_by="anna").reason
+
+
 def test_the_password_of_hamgrs_account_is_changed_as_the_docs_say_and_nobody_is_locked_out(
     databases: Databases,
 ) -> None:
