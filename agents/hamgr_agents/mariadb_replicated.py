@@ -53,7 +53,7 @@ from hamgr_agents.replication.ledger import Entry, entry_for
 from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
-from hamgr_agents.replication.steps import NotYet, read_certificates
+from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import look, still_receives
 from hamgr_agents.sql import Login, Session, end_late_session, writing
@@ -176,6 +176,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._preparations: dict[str, tuple[str, float, float]] = {}  # instance: its pod, and as `_prepared`
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
+        self._events: dict[str, bool] = {}  # instance: `events` as it was reloaded, until its server has it
         self._certificates: dict[str, float] = {}  # instance: when its server has read its own last
 
     # -- its pod -------------------------------------------------------------------------------------------------
@@ -347,6 +348,30 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         about = ctx.meta.get("CRM_meta_notify_type"), ctx.meta.get("CRM_meta_notify_operation")
         return self._tended(ctx, ActionResult(Ocf.OK)) if about == ("post", "promote") else ActionResult(Ocf.OK)
 
+    def reload_agent(self, ctx: ActionContext) -> ActionResult:
+        """Of the reloadable parameters the server has to be told `events`. Should that fail, the monitor does it: a
+        reload that fails would have the master restarted."""
+        import pymysql
+
+        if _role(ctx) == PROMOTED:
+            with self._guard:
+                self._events[ctx.instance] = ctx.flag("events")
+            try:
+                self._tell_events(ctx, self._group(ctx))
+            except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, KubeError) as error:
+                return ActionResult(Ocf.OK, f"its event scheduler is left to the next monitor: {said(error)}")
+        return super().reload_agent(ctx)
+
+    def _tell_events(self, ctx: ActionContext, group: Group) -> None:
+        """Raises what sessions raise."""
+        with self._guard:
+            if self._events.get(ctx.instance) != group.terms.events:  # nothing is left, or this monitor is an old one
+                return
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            set_events(session, events=group.terms.events)
+        with self._guard:
+            self._events.pop(ctx.instance, None)
+
     def _tended(self, ctx: ActionContext, result: ActionResult) -> ActionResult:
         """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""
         import pymysql
@@ -373,6 +398,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 with writing(login, group.admit, TURN_S) as session:
                     account, password = group.terms.account, group.terms.password
                     keep_replica_account(session, account, password, tls=bool(group.terms.ca))
+                self._tell_events(ctx, group)
                 writes = state.writes or (
                     "for space on its disk, at which it looks once a minute" if seen.without_space else ""
                 )

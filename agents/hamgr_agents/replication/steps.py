@@ -133,6 +133,15 @@ def open_for_writes(session: Session, *, waits: bool, events: bool) -> None:
         _start_events(session)
 
 
+def set_events(session: Session, *, events: bool) -> None:
+    """Have a server that takes writes run scheduled events, or not. Any other one runs none, and stays so."""
+    read_only, scheduler = session.rows("SELECT @@read_only, @@event_scheduler")[0]
+    if events and not int(read_only) and scheduler == "OFF":
+        _start_events(session)
+    elif not events and scheduler == "ON":
+        session.run("SET GLOBAL event_scheduler = OFF")
+
+
 def _start_events(session: Session) -> None:
     """Events come to a replica disabled (SLAVESIDE_DISABLED) and stay so; those that somebody has disabled do, too.
 

@@ -6,11 +6,14 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
 
 import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb
+from fixtures.replicated_set import ReplicatedSet
 from fixtures.waiting import wait_until
+from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication.steps import (
     NotYet,
     applied,
@@ -20,6 +23,10 @@ from hamgr_agents.replication.steps import (
     rescue,
 )
 from hamgr_agents.replication.view import look
+
+from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import PROMOTED, Peer
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -155,7 +162,7 @@ def test_probes_that_come_again_at_once_do_not_hold_up_a_demotion(databases: Dat
             each.join()
 
 
-def test_events_run_where_the_master_is(databases: Databases) -> None:
+def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
     master, replica = databases(2)
     replicate(master, replica)
     master.sql("CREATE EVENT app.tick ON SCHEDULE EVERY 1 DAY DO DELETE FROM app.t WHERE id < 0")
@@ -171,3 +178,21 @@ def test_events_run_where_the_master_is(databases: Databases) -> None:
         open_for_writes(new, waits=False, events=True)
         assert new.one("SELECT @@event_scheduler") == "ON"
     assert ("tick", "ENABLED", "root@%") in replica.sql(events)
+
+    # A changed parameter reaches the server that takes writes, and no other.
+    agent, made = ReplicatedMariaDbAgent(), ReplicatedSet([master, replica])
+    monkeypatch.setattr(agent, "_group", lambda ctx: made.group(ctx.number))
+
+    def reloaded(number: int, *, events: bool) -> object:
+        made.terms = replace(made.terms, events=events)
+        peers = (Peer(f"db:{number}", number, "n1", PROMOTED),)
+        ctx = ActionContext("db", "n1", {"events": str(events).lower()}, instance=f"db:{number}", peers=peers)
+        assert agent.reload_agent(ctx).rc is Ocf.OK
+        return made.databases[number].sql("SELECT @@event_scheduler")[0][0]
+
+    assert [reloaded(1, events=False), reloaded(1, events=True), reloaded(0, events=True)] == ["OFF", "ON", "OFF"]
+    made.account = ("root", "wrong")  # no reason to restart the master: its monitor sees to it
+    assert reloaded(1, events=False) == "ON"
+    made.account, made.gone = ("root", "secret"), {0}
+    agent._tended(ActionContext("db", "n1", instance="db:1", interval_ms=1000), ActionResult(Ocf.OK))
+    assert replica.sql("SELECT @@event_scheduler") == [("OFF",)]
