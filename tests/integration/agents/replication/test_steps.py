@@ -30,6 +30,17 @@ from hamgr.executor.sets import PROMOTED, Peer
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
+PROMISED = {  # what each server has when it starts, and what a my.cnf may say instead
+    "read_only": ("ON", "OFF"),
+    "sync_relay_log": ("1", "10000"),
+    "sync_binlog": ("1", "0"),
+    "innodb_flush_log_at_trx_commit": ("1", "2"),
+    "gtid_strict_mode": ("ON", "OFF"),
+    "log_slave_updates": ("ON", "OFF"),
+    "rpl_semi_sync_master_wait_point": ("AFTER_SYNC", "AFTER_COMMIT"),
+    "rpl_semi_sync_master_wait_no_slave": ("ON", "OFF"),
+    "rpl_semi_sync_master_timeout": (str(2**64 - 1), "1000"),
+}
 
 
 def replicate(master: Database, *replicas: Database) -> None:
@@ -74,7 +85,7 @@ def test_a_write_waits_for_a_replica_and_is_there_when_it_was_acknowledged(datab
     write(replica, 100)
 
 
-def test_what_was_received_before_a_restart_is_rescued(databases: Databases) -> None:
+def test_what_was_received_before_a_restart_is_rescued_whatever_my_cnf_says(databases: Databases) -> None:
     master, replica = databases(2)
     replicate(master, replica)
     write(master, 1)
@@ -84,7 +95,12 @@ def test_what_was_received_before_a_restart_is_rescued(databases: Databases) -> 
     master.sql("CREATE TABLE app.more (id INT)")
     master.kill()
     replica.kill()
+    contrary = "".join(f"{name} = {value}\n" for name, (_, value) in PROMISED.items())
+    (replica.home / "my.cnf").write_text(f"[mariadbd]\nmax_connections = 77\n{contrary}")
     replica.start()
+    found = dict(replica.sql("SHOW GLOBAL VARIABLES"))
+    assert found["max_connections"] == "77", "the file is read"
+    assert {name: found[name] for name in PROMISED} == {name: value for name, (value, _) in PROMISED.items()}
     assert replica.ids() == {1}
     with replica.session() as session:
         assert rescue(session, 10) == 29
