@@ -140,6 +140,29 @@ def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anyth
     assert made.databases[0].ids() == made.databases[1].ids()
 
 
+def test_a_replaced_master_that_cannot_take_its_tail_back_starts_as_it_is_and_is_kept_out(databases: Databases) -> None:
+    """A transaction that nobody has received, and DDL behind it: the server refuses to start as a replica."""
+    made = ReplicatedSet(databases(2))
+    made.promote(0)
+    made.settle()
+    old, new = made.databases
+    new.sql("STOP SLAVE IO_THREAD")
+    with ThreadPoolExecutor(2) as pool:
+        for statement in ("INSERT INTO app.t VALUES (-7, 7)", "CREATE TABLE app.more (id INT)"):
+            pool.submit(old.sql, statement)
+            wait_until(lambda sql=statement: any(sql.encode() in log.read_bytes() for log in old.data.glob("*-bin.0*")))
+        old.kill()
+    made.gone = {0}
+    made.promote(1)
+    assert "it refuses to start as a replica" in prepare(old, replaced=made.record.replaced[0])
+    assert "CREATE TABLE app.more" in (old.data / "hamgr-saved" / "replaced-2.sql").read_text()
+    old.start()
+    made.gone = set()
+    assert "kept out: it has transactions that db:1 never had, up to 0-1-2" in made.tend(0).told
+    assert (made.look(0).read_only, made.look(0).replication) == (True, None)
+    assert (old.ids(), new.ids()) == ({-7}, set())
+
+
 def test_an_empty_disk_gets_a_copy_and_replicates_from_there(databases: Databases) -> None:
     made = ReplicatedSet(databases(3))
     made.promote(0)
