@@ -8,6 +8,10 @@ from collections.abc import Callable
 
 import pytest
 from fixtures.leader_world import World
+from hamgr_agents import mariadb_replicated
+from hamgr_agents.replication.gtid import position
+from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.recovery import Heard, judge
 
 from hamgr.api import requests as api
 from hamgr.cib import history
@@ -33,6 +37,7 @@ from hamgr.controller.transition.promotions_first import promotions_first
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.rolling import Turn, turn
 from hamgr.controller.tree import Configured
+from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
@@ -666,6 +671,30 @@ def test_a_switchover_is_ordered_for_a_while_and_over_when_it_is_done() -> None:
     peers.publish(Configured.of(CIB), [], (), overrides.orders)
     assert peers.orders_for("db:1") == {"order_switchover": "20.000", "order_accept_loss": "root@vm"}
     assert peers.orders_for("web:1") == {}
+
+
+def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_events(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def promote(_group: None, _until: float, accepted_by: str, **_: object) -> object:
+        """The servers' part: the master is gone, and who has more cannot be promoted."""
+        heard = {1: Heard(op.name, position("0-1-5")), 2: Heard("another", position("0-1-8"), "it is broken")}
+        return judge(SetRecord(0, 1, frozenset(heard)), 1, heard, {}, accepted_by)
+
+    world, agent = SetWorld.at_rest(TEXT), mariadb_replicated.ReplicatedMariaDbAgent()
+    monkeypatch.setattr(mariadb_replicated, "promote", promote)
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    sets.switchover(world.parts, api.Switchover("set", accept_loss=True), "anna@vm")
+    world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))
+    (op,) = (each for each in world.ops("promote") if each.resource == "db")
+    done = agent.promote(ActionContext("db", op.node, instance=op.name, meta=orders(world, op.name)))
+    world.leader.operation_ended(OpResult(op, done.rc, ExecStatus.DONE, reason=done.reason))
+    wanted = f"anna@vm wants {op.name} on {op.node} to be promoted, even if that loses acknowledged data"
+    assert ("switchover", wanted) in world.told
+    lost = f"promoted {op.name} by order of anna@vm, who accepts to lose at least 3 transactions"
+    assert ("operation", f"promote of {op.name} on {op.node} ok after 0.00 s: {lost}") in world.told
+    world.advance()
+    assert not orders(world, op.name), "it counts for no later failover"
 
 
 @pytest.mark.parametrize("task", ["stop", "demote"])
