@@ -10,7 +10,7 @@ from typing import Any
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib
+from hamgr.cib.model import Cib, Clone
 from hamgr.cib.scores import INFINITY
 from hamgr.cli.cluster_file import parse_cluster_file
 from hamgr.cli.configured import FILE, ORDERED
@@ -71,7 +71,10 @@ class Live:
         return found
 
     def usual_ms(self) -> dict[str, int]:
-        """For how long each resource was away when it was last stopped and started, by the records of its parts."""
+        """For how long each resource was away when it was last stopped and started, by the records of its parts.
+
+        Not of clones: their other instances go on, and a role changes without a start.
+        """
         took: dict[str, int] = {}
         for node in self.cib().node_states:
             for entry in node.resources:
@@ -82,7 +85,7 @@ class Live:
         return {
             top.id: sum(took.get(f"{part} {task}", 0) for part in self.parts(top.id) for task in ("stop", "start"))
             for top in self.cib().resources
-            if all(f"{part} start" in took for part in self.parts(top.id))
+            if not isinstance(top, Clone) and all(f"{part} start" in took for part in self.parts(top.id))
         }
 
     def parts(self, name: str) -> tuple[str, ...]:
@@ -102,9 +105,11 @@ class Live:
         barred = {bar_id(name, node): why for name, nodes in bars for node, why in nodes.items()}
         return barred | {rule.id: rule.why for rule in self.state.rules}
 
-    def require_resource(self, name: str) -> None:
-        """Raises CommandError when there is no such resource."""
+    def require_resource(self, name: str, *, instances: bool = False) -> None:
+        """Raises CommandError when there is no such resource. instances: one of a set (`mariadb:1`) will do, too."""
         known = [part.id for top in self.cib().resources for part in tree(top)]
+        if instances:
+            known += [one.id for one in primitives(self.cib()) if one.id not in known]
         if name not in known:
             raise CommandError(unknown("resource", name, known), Exit.NO_OBJECT)
 

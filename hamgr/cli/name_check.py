@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.api.status import ResourceStatus, StatusDoc
+from hamgr.cib.instances import base_of
 from hamgr.cli.exits import CommandError
 from hamgr.store.store import Store
 
@@ -21,14 +22,14 @@ def require_node(store: Store, name: str) -> None:
 def require_resource(store: Store, name: str) -> None:
     """Raises CommandError when the leader's status knows no such resource."""
     names = [resource.id for resource in all_resources(published(store).resources)]
-    if names and name not in names:
+    if names and name not in (*names, *map(base_of, names)):
         raise CommandError(unknown("resource", name, names), Exit.NO_OBJECT)
 
 
 def parts_of(store: Store, name: str) -> frozenset[str]:
     """A resource and all that it consists of; the name alone where the leader's status does not know it."""
-    found = (each for each in all_resources(published(store).resources) if each.id == name)
-    return frozenset({name, *(part.id for each in found for part in all_resources(each.children))})
+    found = (each for each in all_resources(published(store).resources) if name in (each.id, base_of(each.id)))
+    return frozenset({name, *(part.id for each in found for part in all_resources([each]))})
 
 
 def published(store: Store) -> StatusDoc:

@@ -7,13 +7,14 @@ from collections.abc import Iterator, Sequence
 import click
 
 from hamgr.api.exits import Exit
+from hamgr.cib.instances import base_of
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
-from hamgr.controller.state.foresight import runs
+from hamgr.controller.state.foresight import roles_of
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -56,7 +57,7 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         live = read_live(store)
     finally:
         store.close()
-    live.require_resource(resource)
+    live.require_resource(resource, instances=True)
     if node:
         live.require_node(node)
     work = run(live.cib(), live.now, explain=True)
@@ -71,8 +72,8 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
 
 def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:
     """The commands that would change where a resource is; of a member that nothing moves alone, those for its group."""
-    found = accounts(work, resource)
-    if told := dict.fromkeys(text for account in found for text in what_would_change(account, resource, node)):
+    found, name = accounts(work, resource), base_of(resource)
+    if told := dict.fromkeys(text for account in found for text in what_would_change(account, name, node)):
         return list(told)
     whole = found[0].within[-1:] if found else ()
     return what_helps(work, whole[0], node) if whole and whole[0] != resource else []
@@ -125,8 +126,8 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
         live = read_live(store)
     finally:
         store.close()
-    live.require_resource(resource)
-    there = runs(live.cib(), resource, live.now)
+    live.require_resource(resource, instances=True)
+    there = roles_of(live.places(), live.parts(resource) or [resource])
     if output != TEXT:
         click.echo(as_document({"resource": resource, "nodes": there}, output))
     else:

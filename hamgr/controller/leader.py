@@ -99,7 +99,10 @@ class Leader:
         self._actions = TransitionActions(parts)
         self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, standby_of)
         self._refusals = Refusals(parts.clock)
-        self._results = OperationResults(parts, self._actions, self.waiting, self._refusals, self._standby_preference)
+        self._results = OperationResults(
+            *(parts, self._actions, self.waiting, self._refusals, self._standby_preference),
+            fenced=lambda: [record.target.node for record in fences.running],
+        )
         self._start_rules = StartRules(parts, disks, self.waiting)
         self._scheduling = Scheduling(
             parts, fences, self._history_repair, self._start_rules, self._refusals, self._standby_preference

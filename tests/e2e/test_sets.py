@@ -15,6 +15,7 @@ from fixtures.kvset.cluster import cluster_file, objects
 from fixtures.live_cluster import LiveCluster, stays
 from fixtures.waiting import wait_until
 
+from hamgr.cib.instances import base_of
 from hamgr.kube.objects import instance_of, uid_of
 from hamgr.kube.pods import is_parked
 
@@ -156,6 +157,13 @@ def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
     assert re.search(rf"{there}\W+Promoted", kvs.live.hamgr("locate", "set").stdout)
     kvs.live.hamgr("clear", "set")
     assert {name: kvs.uid(name) for name in pods} == pods
+
+
+def test_commands_take_the_names_that_the_status_shows(kvs: LiveSet) -> None:
+    name, node = kvs.promoted()
+    assert kvs.live.hamgr("locate", name).stdout == f"{node} Promoted\n"
+    assert f"is Promoted on {node}" in kvs.live.hamgr("why", name).stdout
+    assert kvs.live.hamgr("failcount", "--resource", base_of(name)).returncode == 0
 
 
 def test_a_reloadable_parameter_restarts_nobody(kvs: LiveSet) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection
 from dataclasses import replace
 
 import structlog
@@ -23,7 +24,7 @@ from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.operations import OpResult
+from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import PREFIXES, SAVED, SEED, attributes_of, is_in_step
 from hamgr.scheduler.transition import GraphAction
 
@@ -42,7 +43,10 @@ class OperationResults:
         waiting: Waiting,
         refusals: Refusals,
         standby_preference: StandbyPreference,
+        fenced: Callable[[], Collection[str]],
     ) -> None:
+        """fenced: the nodes where something is being fenced."""
+        self._fenced = fenced
         self._parts = parts
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -75,18 +79,20 @@ class OperationResults:
         if result.waiting and run is not None and action is not None:
             (self._note_waiting if result.op.task == "start" else self._note_refused)(run, action, executed, result)
             return
-        present = self._transitions.run
-        if (
-            result.op.interval_ms
-            and has_failed(executed)
-            and present is not None
-            and present.ends(result.op.name, result.op.node)
-        ):
+        if result.op.interval_ms and has_failed(executed) and self._is_being_ended(result.op):
             # It counts against nothing. Should the stop not come after all, the next look tells the same again.
             self._executor.report_again(result.op)
             return
         self._record(action, executed, result)
         self._go_on(run, action, executed, result)
+
+    def _is_being_ended(self, op: Op) -> bool:
+        """Whether what a monitor looks at is about to be stopped, or only sends clients to a node where the fence of a
+        pod has cut them off."""
+        present, spec = self._transitions.run, self._cluster.agents.get(op.agent)
+        if present is not None and present.ends(op.name, op.node):
+            return True
+        return spec is not None and spec.capabilities.runs_nothing and op.node in self._fenced()
 
     def _record(self, action: GraphAction | None, executed: Result, result: OpResult) -> None:
         fatal = self._cluster.options().start_failure_is_fatal

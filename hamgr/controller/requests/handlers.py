@@ -16,6 +16,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.api.wire import to_value
 from hamgr.cib import history
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import NvSet, Primitive
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.disks.inquiry import look
@@ -325,7 +326,9 @@ class RequestHandlers:
 
     def _cleanup(self, order: api.Cleanup, by: str) -> api.Cleaned:
         """As `crm_resource --cleanup`: forget failures, and what is recorded of resources that had any."""
-        wanted = {r.id for r in self._primitives_of(order.resource)} if order.resource else None
+        wanted = {order.resource}  # a primitive, or one instance of a set
+        if order.resource and order.resource not in self._cluster.configured.primitives:
+            wanted = {r.id for r in self._primitives_of(order.resource)}
         nodes = [self._node(order.node)] if order.node else self._nodes()
         cleaned = []
         for node in nodes:
@@ -333,7 +336,7 @@ class RequestHandlers:
             failed = {h.id for h in state.resources if any(op.id.endswith("_last_failure_0") for op in h.ops)}
             known = {entry.id for entry in state.resources} if order.everything else failed
             for resource in sorted(known | history.fail_counts(state).keys()):
-                if wanted is None or resource.split(":")[0] in wanted:
+                if not order.resource or wanted & {resource, base_of(resource)}:
                     self._start_records.forget(node, resource)
                     cleaned.append(f"{resource} on {node}")
         self._fences.note_change(self._now())

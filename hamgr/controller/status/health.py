@@ -21,9 +21,11 @@ from hamgr.api.status import (
     StatusDoc,
     failing,
 )
+from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.executor.sets import READS, WRITES
+from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
 from hamgr.scheduler.transition import Reason
@@ -286,7 +288,7 @@ def _asked_for(top: ResourceStatus, leaf: ResourceStatus, account: Account | Non
     if _circumstance(account, "stop-all-resources"):
         return "stop-all-resources is set in the cluster file"
     if top.disabled or leaf.disabled:
-        name = top.id if top.disabled else leaf.id
+        name = top.id if top.disabled else base_of(leaf.id)
         return f"{name} is disabled; `hamgr enable {name}`, or its target-role in the cluster file, lets it run"
     return ""
 
@@ -300,10 +302,10 @@ def _depends(leaf: ResourceStatus, down: list[ResourceStatus], insight: Insight)
     account = insight.accounts.get(leaf.id)
     if account is None or leaf.disabled:
         return False
-    others = {other.id.partition(":")[0] for other in down if other is not leaf}
+    others = {base_of(other.id) for other in down if other is not leaf}
     waits = any(set(line.reason.split()) & others for line in account.changes if line.blocked)
     follows = any(
-        step.code == "with-primary" and str(step.data.get("primary", "")).partition(":")[0] in others
+        step.code == "with-primary" and base_of(str(step.data.get("primary", ""))) in others
         for candidate in account.candidates
         for step in _against(candidate)
     )
@@ -332,7 +334,7 @@ def _why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> 
         if code == "pending" and _has_no_place(account):
             continue  # what is still under way changes nothing about that
         if reason is not None:
-            return f"{_clause(sentences.circumstance(reason))} ({advice.format(resource=leaf.id)})"
+            return f"{_clause(sentences.circumstance(reason))} ({advice.format(resource=base_of(leaf.id))})"
     for line in account.changes:
         if line.blocked:
             return (
@@ -405,7 +407,13 @@ def _of_what_runs(
             f"{leaf.id} has no warm pod on {node}: a failover takes up to 10 s longer; image, resources, taints there?"
         )
         yield Lasting(
-            Finding("standby-not-warm", f"{text} (`kubectl describe pod {leaf.id}-{node}`)", "warning", leaf.id, node),
+            Finding(
+                "standby-not-warm",
+                f"{text} (`kubectl describe pod {pod_name(leaf.id, node)}`)",
+                "warning",
+                leaf.id,
+                node,
+            ),
             after_s=PARKING_S,
         )
 
@@ -415,7 +423,8 @@ def _left_alone(resource: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
     if not resource.managed and not resource.maintenance and not doc.maintenance:
         told = {node.name for node in doc.nodes if node.maintenance}
         if any(set(leaf.nodes) - told for leaf in primitives(resource)):
-            text = f"{resource.id} is not managed: nobody recovers it when it fails; `hamgr manage {resource.id}`"
+            name = base_of(resource.id)
+            text = f"{resource.id} is not managed: nobody recovers it when it fails; `hamgr manage {name}`"
             yield Finding("resource-unmanaged", f"{text} (or is-managed in the cluster file)", resource=resource.id)
         return
     for child in resource.children:
@@ -486,7 +495,7 @@ def _advice(resource: str, candidate: Candidate, found: Mapping[str, Ban]) -> It
     for step in _against(candidate):
         constraint = str(step.data.get("constraint", ""))
         if constraint.startswith("cli-"):  # a group's ban is cleared by the group's name
-            yield f"`hamgr clear {found[constraint].resource if constraint in found else resource}`"
+            yield f"`hamgr clear {found[constraint].resource if constraint in found else base_of(resource)}`"
         elif step.code in _STEP_ADVICE:
             yield _STEP_ADVICE[step.code].format(resource=resource)
 

@@ -844,3 +844,24 @@ def test_a_ban_for_once_holds_until_the_instance_runs_elsewhere() -> None:
 def test_a_whole_set_is_not_moved_by_a_forgotten_option() -> None:
     with pytest.raises(Refusal, match="`--promoted` moves the role"):
         ordered(SetWorld.at_rest(TEXT), "move", resource="set", node="n1")
+
+
+def test_one_instance_is_cleaned_up_by_the_name_that_the_status_gives() -> None:
+    world = SetWorld.at_rest(TEXT)
+    for monitor in [op for op in world.executor.recurring() if op.resource == "db"]:
+        world.leader.operation_ended(OpResult(monitor, Ocf.ERR_GENERIC, ExecStatus.DONE))
+    ordered(world, "cleanup", resource="db:1")
+    counted = {name for state in world.cluster.cib().node_states for name in history.fail_counts(state)}
+    assert counted == {"db:0", "db:2"}
+
+
+@pytest.mark.parametrize("fenced", [True, False])
+def test_clients_that_the_fence_of_a_pod_cuts_off_are_no_failure_of_their_service(fenced: bool) -> None:
+    world = SetWorld.at_rest(TEXT + "  - {id: writes, agent: service, params: {service: rw, resource: db}}\n")
+    (monitor,) = (op for op in world.executor.recurring() if op.resource == "writes")
+    (name,) = (peer.instance for peer in world.parts.peers.of("db") if peer.node == monitor.node)
+    if fenced:
+        pod = PodTarget("default", "its-pod", name, monitor.node)
+        world.leader.fence_orders.fence_pod(pod, reason("operator", user="root"), "root")
+    world.leader.operation_ended(OpResult(monitor, Ocf.NOT_RUNNING, ExecStatus.DONE))
+    assert bool(history.fail_counts(world.cluster_state.state(monitor.node))) is not fenced
