@@ -56,10 +56,12 @@ class PodState:
 class DemoCluster:
     """A sandbox with an example on it. `hamgr` says whether hamgr runs the database, or plain Kubernetes does."""
 
-    def __init__(self, directory: Path, application: Application = SINGLE, *, hamgr: bool = True) -> None:
+    def __init__(
+        self, directory: Path, application: Application = SINGLE, *, hamgr: bool = True, etcd_members: int = 1
+    ) -> None:
         self.hamgr = hamgr
         self.application = application
-        self.sandbox = Sandbox(directory, Options(nodes=3, hamgrd=hamgr))
+        self.sandbox = Sandbox(directory, Options(nodes=3, hamgrd=hamgr, etcd_members=etcd_members))
         self.password = ""
         self._store: Store | None = None
         self._beside = ThreadPoolExecutor()
