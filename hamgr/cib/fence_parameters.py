@@ -1,4 +1,4 @@
-"""Which parameters of fence agents are secrets, and which make an agent run programs or write files. Their names tell.
+"""Which parameters of fence agents are secrets, and which make an agent run programs or write files.
 
 Whoever may write the cluster file must not become root on a leader by it. Whoever may read a log must not learn the
 password of a power switch.
@@ -14,9 +14,11 @@ ORDERS = frozenset({"action", "option"})  # by which hamgr tells an agent what t
 _SECRET = re.compile("pass|secret|token|key", re.IGNORECASE)
 # Programs that an agent runs (ssh's ProxyCommand among its options) and files that it writes, as root.
 _POWERFUL = re.compile(
-    r".*[_-](path|script|options)\Z|(debug|debug[_-]file|log_?file|status_file|cookie_file|exec|kubeconfig)\Z"
+    r".*_(path|script|options)\Z|(debug|(debug|log|status|cookie|token)_?file|exec|runon.*|openrc|kubeconfig)\Z"
 )
 _HARMLESS = frozenset({"api_path"})  # of a URL
+# Agents paste values into the command lines of ssh and others, and into the shell of the machine that they log in to.
+_NO_PLAIN_WORD = re.compile(r"""\A-|[\s;&|$`<>()'"]""")
 
 
 def is_secret(parameter: str) -> bool:
@@ -31,4 +33,14 @@ def is_open_secret(parameter: str) -> bool:
 
 def is_powerful(parameter: str) -> bool:
     """Whether a fence agent's parameter names a program that it runs, or a file that it writes: root's to say."""
-    return _POWERFUL.match(parameter) is not None and parameter not in _HARMLESS
+    name = parameter.replace("-", "_")  # agents take both
+    return _POWERFUL.match(name) is not None and name not in _HARMLESS
+
+
+def why_roots(parameter: str, value: str) -> str:
+    """Why root alone may give a fence agent this, to follow the parameter's name in a sentence; empty: anybody may."""
+    if is_powerful(parameter):
+        return "names what the agent runs or writes as root"
+    if not is_open_secret(parameter) and _NO_PLAIN_WORD.search(value):
+        return "has a blank, a leading - or a character of the shell, and agents paste it into command lines"
+    return ""

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, ValidationInfo, model_validator
 
-from hamgr.cib.fence_parameters import AGENT, ORDERS, PARAMETER_NAME, is_open_secret, is_powerful
+from hamgr.cib.fence_parameters import AGENT, ORDERS, PARAMETER_NAME, is_open_secret, is_powerful, why_roots
 from hamgr.clusterfile.options import instead
 from hamgr.clusterfile.resources import Operations, PrimitiveMeta
 from hamgr.clusterfile.values import (
@@ -100,16 +100,27 @@ class FenceDevice(Section):
         source = self.params_from
         if source is not None and not re.match(r"(secret/[-.a-z0-9]+|file:/.+)\Z", source):
             problems.append((("params-from",), f"'{source}': write secret/NAME or file:/PATH"))
-        for name in dict.fromkeys(name for values in self.params for name in values.values):
-            if not PARAMETER_NAME.match(name):
-                problems.append((("params",), f"{name!r} is no name of a parameter: letters, digits, - and _"))
-            elif name in ORDERS:
-                problems.append((("params",), f"'{name}' is hamgr's to say; `action: reboot` belongs to the device"))
-            elif is_powerful(name):
-                where = "keep it in a file of root's (params-from: file:/etc/hamgr/NAME)"
-                problems.append((("params",), f"'{name}' names what the agent runs or writes as root: {where}"))
+        given = (pair for values in self.params for pair in values.values.items())
+        refusals = dict.fromkeys(_why_refused(name, str(value)) for name, value in given)
+        problems += [(("params",), why) for why in refusals if why]
         raise_all("FenceDevice", problems)
         return self
+
+
+def _why_refused(name: str, value: str) -> str:
+    """Why a fence device may not have this parameter in the cluster file; empty: it may."""
+    if not PARAMETER_NAME.match(name):
+        return f"{name!r} is no name of a parameter: letters, digits, - and _"
+    if name in ORDERS:
+        return f"'{name}' is hamgr's to say; `action: reboot` belongs to the device"
+    if name == "pcmk_host_argument" and (value in ORDERS or is_powerful(value) or is_open_secret(value)):
+        return f"pcmk_host_argument: '{value}' does not tell an agent which machine is meant; mostly that is 'plug'"
+    if name == "pcmk_host_map":
+        plugs = (entry.partition(":")[2] for entry in re.split(r"[;\s]+", value))
+        return next((f"pcmk_host_map: {plug!r} {why}" for plug in plugs if (why := why_roots("plug", plug))), "")
+    if not name.startswith("pcmk_") and (why := why_roots(name, value)):
+        return f"'{name}' {why}: keep it in a file of root's (params-from: file:/etc/hamgr/NAME)"
+    return ""
 
 
 class Fencing(Section):

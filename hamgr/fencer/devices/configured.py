@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Iterable, Mapping
 
-from hamgr.cib.fence_parameters import is_powerful
+from hamgr.cib.fence_parameters import why_roots
 from hamgr.fencer.devices.agent_device import AgentDevice
 from hamgr.fencer.devices.cloud import CLOUD, CloudDevice
 from hamgr.fencer.devices.device import Device, DeviceError
@@ -87,10 +87,11 @@ def _secret(kube: Kube, namespace: str, name: str) -> dict[str, str]:
         data = kube.get(SECRET.path(name, namespace)).get("data") or {}
     except KubeError as error:
         raise DeviceError(f"Secret {namespace}/{name}: {error.message}") from None
-    if powerful := sorted(filter(is_powerful, data)):
-        text = f"{', '.join(powerful)} names what the agent runs or writes as root: keep it in a file of root's"
-        raise DeviceError(f"Secret {namespace}/{name}: {text} (params-from: file:/PATH)")
     try:
-        return {key: base64.b64decode(value).decode().rstrip("\n") for key, value in data.items()}
+        found = {key: base64.b64decode(value).decode().rstrip("\n") for key, value in data.items()}
     except ValueError:
         raise DeviceError(f"Secret {namespace}/{name}: a value is not UTF-8 text") from None
+    if refused := [f"{key} {why}" for key, value in sorted(found.items()) if (why := why_roots(key, value))]:
+        where = "keep it in a file of root's (params-from: file:/PATH)"
+        raise DeviceError(f"Secret {namespace}/{name}: {'; '.join(refused)}: {where}")
+    return found

@@ -274,6 +274,10 @@ def test_no_parameter_smuggles_in_an_order_or_a_program(world: World, pdu: Path)
     world.kube.post("/api/v1/namespaces/default/secrets", {"metadata": {"name": "evil"}, "data": data})
     with pytest.raises(DeviceError, match="passwd_script names what the agent runs or writes as root"):
         agent(device(pdu, params_from="secret/evil"), world.kube).monitor()
+    data = {"login": base64.b64encode(b"-oProxyCommand=/tmp/run-me").decode()}
+    world.kube.post("/api/v1/namespaces/default/secrets", {"metadata": {"name": "option"}, "data": data})
+    with pytest.raises(DeviceError, match="login has a blank, a leading -"):
+        agent(device(pdu, params_from="secret/option"), world.kube).monitor()
     assert not (pdu / "calls.jsonl").exists()
 
 

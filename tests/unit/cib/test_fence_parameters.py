@@ -34,6 +34,13 @@ def test_other_programs_are_refused(agent):
         ("{ssh_options: -oProxyCommand=id}", "'ssh_options' names what the agent runs or writes as root"),
         ("{ipmitool_path: /tmp/x}", "'ipmitool_path' names what the agent runs or writes as root"),
         ("{debug_file: /etc/passwd}", "'debug_file' names what the agent runs or writes as root"),
+        ("{status-file: /etc/passwd}", "'status-file' names what the agent runs or writes as root"),
+        ("{runonfail: /tmp/x}", "'runonfail' names what the agent runs or writes as root"),
+        ("{openrc: /tmp/x}", "'openrc' names what the agent runs or writes as root"),
+        ("{pcmk_host_argument: password_script}", "'password_script' does not tell an agent which machine"),
+        ("{pcmk_host_map: 'n1:vm|reboot'}", "pcmk_host_map: 'vm.reboot' has a blank, a leading - or a character"),
+        ("{username: -oProxyCommand=/tmp/x}", "'username' has a blank, a leading - or a character"),
+        ("{ipport: 22 -F /tmp/x}", "'ipport' has a blank, a leading - or a character"),
     ],
 )
 def test_parameters_that_would_make_their_writer_root_are_refused(params, complaint):
@@ -50,3 +57,8 @@ def test_a_password_in_the_file_is_a_warning():
     (told,) = open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9, passwd: x, snmp_priv_passwd: y}").fencing)
     assert told.startswith("fence device d: passwd, snmp_priv_passwd in the cluster file can be read by all")
     assert open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9}, params-from: secret/d").fencing) == []
+
+
+def test_passwords_and_lists_of_nodes_have_any_characters():
+    params = """{passwd: "-a b;$", pcmk_host_map: "n1:1,2; n2:vm-2", pcmk_host_list: n1 n2, login: 'DOM\\me@site'}"""
+    assert read(f"agent: fence_apc, params: {params}").fencing.devices
