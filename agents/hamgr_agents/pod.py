@@ -32,7 +32,9 @@ from hamgr.kube.objects import (
     Kind,
     Obj,
     annotations_of,
+    instance_of,
     is_terminating,
+    labels_of,
     lent_template,
     name_of,
     namespace_of,
@@ -517,14 +519,14 @@ class PodAgent(Agent):
                 return ActionResult(Ocf.OK, f"no pod of {ctx.name} exists on {ctx.node}, in whatever namespace")
             ctx = replace(ctx, params={**ctx.params, "namespace": namespace})
 
-        in_the_way = clearing(ctx, (), ctx.name)
+        in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
         hung, began = self._patience.hung(ctx), ctx.clock()
 
         def step() -> ActionResult | str:
             pod = find(access(ctx).kube, name, ctx.text("namespace"))
             if rival := in_the_way():
                 return rival
-            if pod is not None and is_ours(pod, ctx.cluster, ctx.name):
+            if pod is not None and _was_started_by(ctx, pod):
                 if is_over(pod):
                     return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object")
                 if hopeless := self._why_no_end(ctx, pod, hung == uid_of(pod) and ctx.clock() - began >= _HUNG_S):
@@ -562,7 +564,8 @@ class PodAgent(Agent):
         """Where the pod is of a resource whose definition is neither configured nor on record; None: nowhere."""
         selector = f"{LABEL_CLUSTER}={ctx.cluster},{LABEL_RESOURCE}={ctx.resource},{LABEL_NODE}={ctx.node}"
         found = access(ctx).kube.list(POD.collection(), label_selector=selector).items
-        return next((namespace_of(pod) for pod in found if name_of(pod) == pod_name(ctx.name, ctx.node)), None)
+        spaces = [namespace_of(pod) for pod in found if name_of(pod) == pod_name(ctx.name, ctx.node)]
+        return ctx.text("namespace") if ctx.text("namespace") in spaces else next(iter(spaces), None)
 
     def _wanted_or_last(self, ctx: ActionContext) -> Obj | None:
         last = access(ctx).cache.last_seen(POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
@@ -697,6 +700,16 @@ def _is_outdated_standby(pod: Obj, wanted: Obj) -> bool:
 
 def _is_outdated(pod: Obj, wanted: Obj) -> bool:
     return annotations_of(pod).get(ANNOTATION_TEMPLATE) != annotations_of(wanted)[ANNOTATION_TEMPLATE]
+
+
+def _was_started_by(ctx: ActionContext, pod: Obj) -> bool:
+    """Whether the pod of the instance's name is the instance, also when somebody has taken its labels off or changed
+    them: it writes all the same. Another cluster or resource may have a pod of that name, and says so."""
+    if is_ours(pod, ctx.cluster, ctx.name):
+        return True
+    anothers = pod_name(instance_of(pod), ctx.node) == name_of(pod) and instance_of(pod) != ctx.name
+    in_cluster = labels_of(pod).get(LABEL_CLUSTER, ctx.cluster) == ctx.cluster
+    return ANNOTATION_TEMPLATE in annotations_of(pod) and in_cluster and not anothers
 
 
 def _send_away(ctx: ActionContext, parked_pod: Obj) -> None:

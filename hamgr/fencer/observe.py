@@ -177,7 +177,7 @@ def see_rivals(kube: Kube, record: FenceRecord, cluster: str) -> tuple[RivalSeen
         return ()
     attached = [volume for volume in record.volumes if volume.claim and volume.attachment_uid]
     disks = {(volume.namespace, volume.claim) for volume in attached}
-    found = parked.see_rivals(kube, cluster, disks, "", stay) if disks else []
+    found = parked.see_rivals(kube, cluster, disks, None, stay) if disks else []
     return tuple(
         RivalSeen(pod_ref(rival.pod), rival.terminating, rival.silent, rival.attached)
         for rival in found

@@ -40,6 +40,9 @@ PATIENCE_S = 3.0
 Disks = Collection[tuple[str, str]]
 """(namespace, claim)"""
 
+Owner = tuple[str, str] | None
+"""(namespace, resource): its labels alone anybody can give a pod, in a namespace of his own."""
+
 
 def _waits(pod: Obj) -> bool:
     """Whether a pod is parked, or is about to be: the request that binds it may still be on its way, though whoever
@@ -51,7 +54,7 @@ def _waits(pod: Obj) -> bool:
     return ANNOTATION_PARKED in annotations_of(pod) and not has_run(pod) and not is_removed_by_force(pod)
 
 
-def rivals(pods: Iterable[Obj], cluster: str, disks: Disks, resource: str, stay: Collection[str]) -> list[Obj]:
+def rivals(pods: Iterable[Obj], cluster: str, disks: Disks, owner: Owner, stay: Collection[str]) -> list[Obj]:
     """The parked pods of a resource, or for one of these disks, that are not to have it.
 
     stay: names of pods that may have it, since the transition starts the resource there.
@@ -59,7 +62,7 @@ def rivals(pods: Iterable[Obj], cluster: str, disks: Disks, resource: str, stay:
 
     def concerned(pod: Obj) -> bool:
         ours = labels_of(pod).get(LABEL_CLUSTER) == cluster and _waits(pod) and name_of(pod) not in stay
-        same = bool(resource) and instance_of(pod) == resource
+        same = (namespace_of(pod), instance_of(pod)) == owner
         return ours and (same or any((namespace_of(pod), claim) in disks for claim in claims_of(pod)))
 
     return [pod for pod in pods if concerned(pod)]
@@ -79,10 +82,10 @@ class Rival:
     attached: bool = False
 
 
-def see_rivals(kube: Kube, cluster: str, disks: Disks, resource: str, stay: Collection[str]) -> list[Rival]:
+def see_rivals(kube: Kube, cluster: str, disks: Disks, owner: Owner, stay: Collection[str]) -> list[Rival]:
     """The rivals as the API server has them now. Raises KubeError."""
     listed = kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={cluster}").items
-    return [_look(kube, pod) for pod in rivals(listed, cluster, disks, resource, stay)]
+    return [_look(kube, pod) for pod in rivals(listed, cluster, disks, owner, stay)]
 
 
 def _look(kube: Kube, pod: Obj) -> Rival:
@@ -128,7 +131,7 @@ class Clearing:
         self._told: dict[str, float] = {}
         self._clear = False
 
-    def step(self, disks: Disks, resource: str, stay: Collection[str]) -> str:
+    def step(self, disks: Disks, owner: Owner, stay: Collection[str]) -> str:
         """Do what can be done now; what is still being waited for, empty once nothing is in the way. Raises KubeError.
 
         By force goes only what its kubelet does not confirm, and then only while no attachment of its disks names its
@@ -137,7 +140,7 @@ class Clearing:
         if self._clear:
             return ""
         waiting = ""
-        for rival in see_rivals(self._kube, self._cluster, disks, resource, stay):
+        for rival in see_rivals(self._kube, self._cluster, disks, owner, stay):
             if rival.attached:
                 continue
             told = self._told.setdefault(uid_of(rival.pod), self._clock())

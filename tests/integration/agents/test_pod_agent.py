@@ -330,6 +330,27 @@ def test_somebody_elses_pod_of_that_name_is_left_alone(
     assert uid_of(pod(world.kube, "db-n1")) == uid_of(foreign)
 
 
+@pytest.mark.parametrize(
+    "labels", [{"hamgr.io/resource": None}, {"hamgr.io/resource": "debug"}, {"hamgr.io/cluster": None}]
+)
+def test_a_pod_whose_labels_were_changed_is_stopped_all_the_same(
+    world: ScriptedCluster, context: Context, agent: PodAgent, labels: dict[str, str | None]
+) -> None:
+    assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    world.kube.patch_merge(POD.path("db-n1", "default"), {"metadata": {"labels": labels}})
+    assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    assert find(world.kube, "db-n1", "default") is None
+
+
+def test_another_clusters_pod_of_the_same_name_is_not_stopped(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    world.kube.patch_merge(POD.path("db-n1", "default"), {"metadata": {"labels": {"hamgr.io/cluster": "another"}}})
+    assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    assert "deletionTimestamp" not in pod(world.kube, "db-n1")["metadata"]
+
+
 def test_the_next_pod_waits_for_the_end_of_the_last(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     first = pod(world.kube, "db-n1")
