@@ -49,7 +49,7 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.executor.operations import Op, OpResult
 from hamgr.fencer.records import FenceRecord
-from hamgr.kube.objects import ENDPOINT_SLICE, namespace_of
+from hamgr.kube.objects import ENDPOINT_SLICE
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _LEFT = "its node was lost, or something before it failed"
@@ -152,9 +152,8 @@ class Leader:
         """Hold all pods of ours against the records; what should not run is ended, or adopted."""
         if self._cluster.configuration is None:
             return
-        labelled, spaces = list(pods), self._cluster.namespaces
-        ours = [pod for pod in labelled if namespace_of(pod) in spaces]
-        if why := self.auditor.look(ours):
+        labelled = list(pods)
+        if why := self.auditor.look(labelled):
             self._transitions.reschedule(why)
         if self._transitions.idle and not self.fences.running:
             self._cluster.forget_homes(labelled)

@@ -17,6 +17,7 @@ from hamgr.kube.objects import (
     Obj,
     annotations_of,
     instance_of,
+    is_instance,
     is_terminating,
     labels_of,
     lent_template,
@@ -34,7 +35,8 @@ def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) ->
     wanted = set(claims)
     for pod in pods:
         used = next(((namespace_of(pod), c) for c in claims_of(pod) if (namespace_of(pod), c) in wanted), None)
-        if used is None or labels_of(pod).get(LABEL_CLUSTER) == cluster or not node_of(pod) or has_ended(pod):
+        audited = is_instance(pod, cluster) and instance_of(pod)
+        if used is None or audited or not node_of(pod) or has_ended(pod):
             continue
         text = (
             f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(used)} and is not hamgr's: "

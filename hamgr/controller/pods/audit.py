@@ -9,7 +9,7 @@ says how each is ended, or adopted where it may run.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -79,7 +79,7 @@ class Known:
     homes: of each resource that is configured, or on record as active, the namespaces that its pods may be in.
     expected: (resource, node) that run or are being started, by what is on record and under way; down: that do not run.
     dealt_with: UIDs of pods that fences of whole nodes knew of. living: fenced nodes that show life.
-    being_fenced: nodes.
+    being_fenced: nodes. namespaces: those that are ours beside the homes, by the file or by an earlier one.
     """
 
     cluster: str
@@ -90,6 +90,7 @@ class Known:
     dealt_with: frozenset[str] = frozenset()
     living: frozenset[str] = frozenset()
     being_fenced: frozenset[str] = frozenset()
+    namespaces: frozenset[str] = frozenset()
 
 
 _KUBERNETES_DID_S = 2.0  # what follows a parked pod's start by itself: a fence that has just ended, say
@@ -98,6 +99,7 @@ _PROBED_SOON_S = 10.0
 
 def audit(pods: Iterable[Mapping[str, Any]], known: Known) -> tuple[Finding, ...]:
     """What is wrong with these pods; those without our label are none of ours."""
+    known = replace(known, namespaces=known.namespaces.union(*known.homes.values()))
     return tuple(finding for pod in pods for finding in _judge(pod, known))
 
 
@@ -115,7 +117,7 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
             patience_s=patience_s,
         )
 
-    if namespace_of(pod) not in frozenset().union(*known.homes.values()):
+    if namespace_of(pod) not in known.namespaces:
         yield found(
             *(Kind.BORROWED, Rule.NONE),
             f"carries our label {LABEL_CLUSTER} in a namespace that no resource uses: it is left alone",

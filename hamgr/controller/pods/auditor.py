@@ -83,6 +83,7 @@ class Auditor:
             frozenset(pod.uid for fence in fences if fence is not None for pod in fence.pods),
             frozenset(node for node in memberships if self._shows_life(node)),
             frozenset(record.target.node for record in self._fences.running),
+            self._cluster.namespaces,
         )
 
     def _homes(self, configured: Configured) -> Mapping[str, frozenset[str]]:

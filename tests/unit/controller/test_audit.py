@@ -164,6 +164,20 @@ def test_an_instance_of_what_is_not_in_the_file_is_put_on_record_and_stopped() -
     assert world.where("gone") == []
 
 
+def test_what_runs_on_in_a_namespace_that_has_left_the_file_is_stopped() -> None:
+    world = World.at_rest(FILE.replace("{image: i,", "{namespace: shop, image: i,"))
+    world.apply(FILE)
+    world.settle()
+    assert look(world, pod("n2")) == [Kind.MISNAMED]
+    assert world.ended_pods == [("shop", "db-n2", "uid-n2")]
+
+
+def test_a_tenants_pod_with_our_labels_is_told_and_left_alone() -> None:
+    world = at_rest()
+    assert look(world, pod("n2", namespace="tenant")) == [Kind.BORROWED]
+    assert not world.ended_pods
+
+
 def test_what_no_stop_would_find_is_deleted_once() -> None:
     world = at_rest()
     for _ in range(3):

@@ -51,11 +51,17 @@ def pv(name: str = "pv-1", handle: str = "h", policy: str = "Delete", **metadata
 
 
 def test_a_foreign_pod_on_our_claim_is_a_warning_by_daylight() -> None:
-    ours = pod("db-n1") | {"metadata": {"name": "db-n1", "namespace": "default", "labels": {"hamgr.io/cluster": "c"}}}
+    ours = pod("db-n1", **{"hamgr.io_cluster": "c", "hamgr.io_resource": "db"})
     pods = [ours, pod("backup"), pod("waits", node=""), pod("done", phase="Succeeded"), pod("other", claim="logs")]
     (found,) = foreign_users(pods, [DATA], "c")
     assert (found.code, found.severity, found.node) == ("foreign-user", WARNING, "n1")
     assert found.text.startswith("pod default/backup on n1 uses claim default/data and is not hamgr's: two writers")
+
+
+def test_the_clusters_label_alone_hides_no_pod() -> None:
+    assert [each.code for each in foreign_users([pod("backup", **{"hamgr.io_cluster": "c"})], [DATA], "c")] == [
+        "foreign-user"
+    ]
 
 
 @pytest.mark.parametrize(("replicas", "asked"), [(1, 1), (3, 3), (None, 1)])
