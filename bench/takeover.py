@@ -50,7 +50,7 @@ def _take_over(kube: Kube, cache: Cache, token: int) -> Stamped:
         told.append(stamped)
         done.set()
 
-    Stamping(kube, cache, "t", on_done).begin((), token)
+    Stamping(kube, cache, "t", on_done).begin(["default"], (), token)
     done.wait()
     return told[0]
 

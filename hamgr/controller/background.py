@@ -59,12 +59,12 @@ class Background:
                 place, self.kube, deps.store, leadership, deps.registry.specs, events, on_source
             )
 
-    def begin(self, disks: Iterable[tuple[str, str]]) -> None:
+    def begin(self, namespaces: Iterable[str], disks: Iterable[tuple[str, str]]) -> None:
         """Make late requests of past leaders void, and tell Kubernetes from now on who leads and what happens.
 
-        disks: as `Stamping.begin` takes them.
+        namespaces, disks: as `Stamping.begin` takes them.
         """
-        self.stamping.begin(disks, self._token)
+        self.stamping.begin(namespaces, disks, self._token)
         self._lease.begin()
         self._status_map.begin()
         self.kube_events.begin()

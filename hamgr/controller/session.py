@@ -121,7 +121,7 @@ class LeaderSession:
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)
         self._configure(snapshots[CONFIG])
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
-        self._background.begin(disks)
+        self._background.begin(self._parts.cluster.namespaces, disks)
         self._requests.take(snapshots[REQUESTS])
         for prefix in (MEMBERS, PROMISES, HOSTS, CONFIG, REQUESTS):
             self._watches.append(self._deps.store.watch(snapshots[prefix], self._on_store))

@@ -30,6 +30,7 @@ from hamgr.kube.objects import (
     annotations_of,
     name_of,
     namespace_of,
+    revision_of,
     uid_of,
 )
 from hamgr.kube.pods import delete_gracefully, is_unbound
@@ -82,11 +83,12 @@ class Stamping:
         """Why nothing may be changed yet; empty: it may."""
         return "" if self.done else "what past leaders may still send is made void first"
 
-    def begin(self, claims: Iterable[tuple[str, str]], token: int) -> None:
-        """claims: (namespace, name) of those that the cluster file names. token: of this leadership."""
+    def begin(self, namespaces: Iterable[str], claims: Iterable[tuple[str, str]], token: int) -> None:
+        """namespaces: in which leaders make pods, or have made some. claims: (namespace, name) of those that the
+        cluster file names. token: of this leadership."""
         if self._kube is None or self._cache is None or self.done:
             return
-        work = _Work(self._kube, self._cache, self._cluster, frozenset(claims), str(token))
+        work = _Work(self._kube, self._cache, self._cluster, frozenset(namespaces), frozenset(claims), str(token))
         threading.Thread(target=self._run, args=(work,), name="stamping", daemon=True).start()
 
     def close(self) -> None:
@@ -119,6 +121,7 @@ class _Work:
     kube: Kube
     cache: Cache
     cluster: str
+    namespaces: frozenset[str]
     claims: frozenset[tuple[str, str]]
     token: str
 
@@ -127,14 +130,16 @@ class _Work:
 
         Raises Unavailable when it is to be done again: a stamp is safe to repeat.
         """
-        pods = self.kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={self.cluster}").items
+        labelled = self.kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={self.cluster}").items
+        pods = [pod for pod in labelled if namespace_of(pod) in self.namespaces]
         ours = [(POD, pod) for pod in pods]
         ours += [(VOLUME_ATTACHMENT, va) for va in self._attachments(pods)]
         with ThreadPoolExecutor(_WORKERS, thread_name_prefix="stamp") as pool:
             said = list(pool.map(lambda entry: "" if stopping.is_set() else self._stamp(*entry), ours))
-        if not stopping.is_set():
-            self.cache.wait_for(lambda: True if self._seen(ours) else None, _SEEN_S, stopping.is_set)
-        return len(ours), tuple(why for why in said if why)
+        stamped = [(kind, answer) for (kind, _), answer in zip(ours, said, strict=True) if not isinstance(answer, str)]
+        if not self.cache.wait_for(lambda: self._seen(stamped) or None, _SEEN_S, stopping.is_set):
+            raise Unavailable(0, "Stale", f"the watches have not shown the stamps within {_SEEN_S:g} s")
+        return len(ours), tuple(why for why in said if why and isinstance(why, str))
 
     def _attachments(self, pods: Iterable[Obj]) -> list[Obj]:
         """Those of claims that are configured or that pods of ours use, and those that a leader has stamped before."""
@@ -157,8 +162,8 @@ class _Work:
         except NotFound:
             return {}
 
-    def _stamp(self, kind: Kind, obj: Obj) -> str:
-        """Why an object could not be stamped, for good; empty: it was, or is gone."""
+    def _stamp(self, kind: Kind, obj: Obj) -> Obj | str:
+        """The object with its stamp; else why it cannot be stamped, for good, which is empty for one that is gone."""
         path = kind.path(name_of(obj), namespace_of(obj))
         body = {"metadata": {"uid": uid_of(obj), "annotations": {ANNOTATION_LEADER: self.token}}}
         try:
@@ -171,14 +176,20 @@ class _Work:
             raise
         except KubeError as error:
             return f"{kind.name} {name_of(obj)}: {error.message}"
-        return ""
+        return stamped
 
     def _seen(self, stamped: Iterable[tuple[Kind, Obj]]) -> bool:
-        """Whether the cache knows of all the stamps."""
+        """Whether the cache is no older than these answers. Somebody may have taken a stamp off since."""
         for kind, obj in stamped:
             known = self.cache.get(kind, name_of(obj), namespace_of(obj))
             if known is None or uid_of(known) != uid_of(obj):
                 continue
-            if annotations_of(known).get(ANNOTATION_LEADER) != self.token:
+            if annotations_of(known).get(ANNOTATION_LEADER) != self.token and _is_older(known, obj):
                 return False
         return True
+
+
+def _is_older(one: Obj, other: Obj) -> bool:
+    """Of two states of one object. Their resourceVersions are etcd's revisions, in decimal."""
+    first, second = revision_of(one), revision_of(other)
+    return (len(first), first) < (len(second), second)

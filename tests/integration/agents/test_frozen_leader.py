@@ -87,7 +87,7 @@ def what_counts(kube: Kube) -> set[tuple[object, ...]]:
 
 def take_over(kube: Kube, cache: Cache) -> None:
     done = threading.Event()
-    Stamping(kube, cache, "test", lambda _: done.set()).begin([("default", "data")], 7)
+    Stamping(kube, cache, "test", lambda _: done.set()).begin(["default"], [("default", "data")], 7)
     assert done.wait(10)
 
 

@@ -48,7 +48,7 @@ class Takeovers:
         self._token += 1
         stamping = Stamping(kube, self._cache, "t", on_done)
         assert stamping.why_closed()
-        stamping.begin(claims, self._token)
+        stamping.begin(["default"], claims, self._token)
         assert done.wait(10)
         assert not stamping.why_closed()
         return told[0]
@@ -145,3 +145,26 @@ def test_what_kubernetes_does_not_let_us_stamp_is_told_and_holds_up_nothing(worl
     assert len(stamped.refused) == 1
     assert "no right to patch" in stamped.refused[0]
     wait_until(lambda: ANNOTATION_LEADER in annotations_of(pod(world)))
+
+
+def test_a_tenants_pod_with_our_labels_is_neither_stamped_nor_deleted(world: World, takeovers: Takeovers) -> None:
+    world.kube.post("/api/v1/namespaces", {"metadata": {"name": "tenant"}})
+    wanted = render(simple_template("i", None, "", ""), cluster="t", instance="db", node="n2", namespace="tenant")
+    made = world.kube.post(POD.collection("tenant"), wanted)
+    assert takeovers.next(world.kube).objects == 2
+    assert world.kube.get(POD.path(name_of(made), "tenant")) == made
+
+
+def test_nothing_is_decided_by_watches_that_have_not_shown_the_stamps(
+    world: World, cache: Cache, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr.controller.stamping._SEEN_S", 0.01)
+    old, get, asked = pod(world), cache.get, list[str]()
+    monkeypatch.setattr(cache, "get", lambda kind, *name: old if kind is POD else get(kind, *name))
+    kube = world.kube.behind(lambda what, wanted_s: asked.append(what) or wanted_s)  # type: ignore[func-returns-value]
+    stamping = Stamping(kube, cache, "t", lambda _: None)
+    stamping.begin(["default"], (), 7)
+    wait_until(lambda: len(asked) > 2 or stamping.done)
+    assert not stamping.done
+    monkeypatch.setattr(cache, "get", get)
+    wait_until(lambda: stamping.done)

@@ -54,7 +54,7 @@ def test_an_attachment_is_known_for_ours_before_the_watch_has_shown_its_volume()
     kube, cache, done = ModelKube(), EmptyCache(), threading.Event()
     told: list[Stamped] = []
     stamping = Stamping(kube, cache, "test", lambda stamped: (told.append(stamped), done.set()))  # type: ignore[arg-type, func-returns-value]
-    stamping.begin([("shop", "data")], token=7)
+    stamping.begin(["shop"], [("shop", "data")], token=7)
     assert done.wait(10)
     assert kube.stamped == [VOLUME_ATTACHMENT.path("va-pv-ours")]
     assert told[0].objects == 1
