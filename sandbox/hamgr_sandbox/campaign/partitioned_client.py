@@ -13,10 +13,13 @@ import subprocess
 import sys
 from collections.abc import Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from hamgr_sandbox.campaign.client import SESSIONS, Client
-from hamgr_sandbox.host import Host
 from hamgr_sandbox.kvapp import Acknowledged
+
+if TYPE_CHECKING:  # it brings the API server along: a second in which the client would not write yet
+    from hamgr_sandbox.host import Host
 
 _END_TIMEOUT_S = 10.0
 
