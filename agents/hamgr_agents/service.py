@@ -38,7 +38,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import PodState, find, is_ours, is_ready, judge_pod, node_of, of_resource
+from hamgr.kube.pods import PodState, is_ours, is_ready, judge_pod, node_of, of_resource
 from hamgr.kube.services import (
     Endpoint,
     activate,
@@ -146,7 +146,8 @@ class ServiceAgent(Agent):
     def _step_towards_clients(self, ctx: ActionContext, patience: float) -> ActionResult | Due | str:
         via, namespace, instance = access(ctx).kube, ctx.text("namespace"), _active_instance(ctx)
         name = pod_name(instance, ctx.node)
-        pod = find(via, name, namespace)
+        pods = of_resource(via, ctx.cluster, ctx.text("resource"), namespace)  # in one request: clients are waiting
+        pod = next((each for each in pods if name_of(each) == name), None)
         if pod is None or not is_ours(pod, ctx.cluster, instance):
             return ActionResult(Ocf.ERR_GENERIC, f"there is no pod {namespace}/{name} to send clients to")
         try:
@@ -155,7 +156,9 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, error.message, waiting=True)
         if wrong:
             return ActionResult(Ocf.ERR_CONFIGURED, wrong)
-        self._cut_off_others(ctx, uid_of(pod))
+        for other in pods:
+            if other is not pod and LABEL_ROLE in labels_of(other):
+                self._cut_off(ctx, other)
         if labels_of(pod).get(LABEL_ROLE) != ROLE_ACTIVE:
             activate(via, name, namespace, uid_of(pod), revision_of(pod))
         if judge_pod(pod).state not in _SERVES:
@@ -210,12 +213,6 @@ class ServiceAgent(Agent):
         service = find_service(access(ctx).kube, ctx.text("service"), ctx.text("namespace"))
         if service is not None and is_ours_to_lead(service):
             lead_to(access(ctx).kube, service, pod)
-
-    def _cut_off_others(self, ctx: ActionContext, uid: str) -> None:
-        via = access(ctx).kube
-        for pod in of_resource(via, ctx.cluster, ctx.text("resource"), ctx.text("namespace")):
-            if uid_of(pod) != uid and LABEL_ROLE in labels_of(pod):
-                self._cut_off(ctx, pod)
 
     def _cut_off(self, ctx: ActionContext, pod: Obj) -> None:
         try:

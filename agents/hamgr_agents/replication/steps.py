@@ -150,10 +150,10 @@ def _start_events(session: Session) -> None:
     found = session.rows(
         "SELECT event_schema, event_name, definer FROM information_schema.events WHERE status = 'SLAVESIDE_DISABLED'"
     )
-    with unlogged(session):
-        for schema, name, definer in found:
-            user, _, host = str(definer).rpartition("@")
-            owner = f"{_quoted(user)}@{_quoted(host)}"
+    for schema, name, definer in found:
+        user, _, host = str(definer).rpartition("@")
+        owner = f"{_quoted(user)}@{_quoted(host)}"
+        with unlogged(session):
             session.run(f"ALTER DEFINER = {owner} EVENT {_quoted(schema)}.{_quoted(name)} ENABLE")
     session.run("SET GLOBAL event_scheduler = ON")
 

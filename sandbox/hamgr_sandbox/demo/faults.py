@@ -222,6 +222,7 @@ REPLICATED_ACTS = (
         bound_s=0.4,
         strike=_order("switchover", "mariadb-set"),
         clients=4,
+        at_rest=True,
     ),
     Act(
         name="replica-reseeded",
