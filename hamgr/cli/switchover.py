@@ -48,13 +48,13 @@ def switchover(
         confirm("What was acknowledged and is not on that instance will be gone for good. Go on?", yes)
     store = open_store(target(ctx))
     try:
-        began, before = time.time(), _status(store)
+        began, before, earlier = time.time(), _status(store), _undone(store)
         order = Switchover(resource, node, timeout_s, accept_loss)
         answer = ask_through(store, order)
         if output == TEXT:
             click.echo(f"{answer.instance} on {answer.node} is to be promoted")
         deadline = time.monotonic() + timeout_s + _GRACE_S
-        if not _promoted(store, answer, deadline):
+        if not _promoted(store, answer, deadline, earlier):
             why = _refused(store, answer, began) or "`hamgr events` says what happened"
             raise CommandError(f"{answer.instance} was not promoted within {timeout}: {why}", Exit.TIMEOUT)
         away_s = _outage_s(store, began)
@@ -93,13 +93,19 @@ def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:
     return "; ".join(f"{leaf.id}: {leaf.note or leaf.role}" for leaf in now.leaves() if leaf.id in missing)
 
 
-def _promoted(store: Store, order: Switched, deadline: float) -> bool:
-    """Wait until the instance is the promoted one and nothing is under way any more."""
+def _promoted(store: Store, order: Switched, deadline: float, earlier: list[Event]) -> bool:
+    """Wait until the instance is the promoted one and nothing is under way any more.
+
+    Raises CommandError when the leader has undone the order. earlier: what it had undone before.
+    """
     while time.monotonic() < deadline:
         doc = _status(store)
         found = next((leaf for leaf in doc.leaves() if leaf.id == order.instance), None)
         if found is not None and found.role == "Promoted" and order.node in found.nodes and doc.transition is None:
             return True
+        for event in _undone(store) if doc.transition is None else ():
+            if event.resource == order.before and event not in earlier:
+                raise CommandError(f"{order.instance} was not promoted, all is as it was: {event.text}", Exit.ERROR)
         time.sleep(_LOOK_S)
     return False
 
@@ -115,6 +121,11 @@ def _events(store: Store, since: float) -> list[tuple[float, Event]]:
         if at >= since:
             found.append((at, event))
     return found
+
+
+def _undone(store: Store) -> list[Event]:
+    """The refusals that have ended a switchover."""
+    return [event for _, event in _events(store, 0.0) if event.code == "refused" and event.data.get("undone")]
 
 
 def _refused(store: Store, order: Switched, since: float) -> str:

@@ -134,7 +134,7 @@ def test_a_switchover_by_order(kvs: LiveSet) -> None:
     instance, _ = kvs.promoted()
     ((other, (_, there)),) = {name: at for name, at in kvs.instances().items() if name != instance}.items()
     with kvs.writing("switch"):
-        kvs.live.wait(lambda: kvs.live.attributes(there).get(f"state-{other}") == "has all writes")
+        kvs.live.wait(lambda: kvs.live.attributes(there).get(f"reads-{other}") == "yes")
         done = kvs.live.hamgr("switchover", "set")
         assert done.returncode == 0, done.stderr
         assert f"{other} on {kvs.promoted()[1]} takes writes; there were none for" in done.stdout
@@ -148,9 +148,10 @@ def test_a_switchover_by_order(kvs: LiveSet) -> None:
 
 
 def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
-    (there,) = (node for role, node in kvs.instances().values() if role == "Unpromoted")
+    ((other, there),) = ((name, node) for name, (role, node) in kvs.instances().items() if role == "Unpromoted")
     pods = {name: kvs.uid(name) for name in kvs.instances()}
     with kvs.writing("role"):
+        kvs.live.wait(lambda: kvs.live.attributes(there).get(f"reads-{other}") == "yes")
         done = kvs.live.hamgr("move", "set", there, "--promoted")
         assert done.returncode == 0, done.stderr
         kvs.live.wait(lambda: kvs.promoted()[1] == there and kvs.whole())
@@ -214,4 +215,4 @@ def test_reads_go_to_the_copy(kvs: LiveSet) -> None:
 
     kvs.live.wait(lambda: readers() == [copy])
     kvs.live.wait(lambda: kvs.log("kv-ro") == kvs.log("kv-rw"))
-    assert "has all writes" in kvs.live.hamgr("status").stdout
+    assert "lacks writes" not in kvs.live.hamgr("status").stdout

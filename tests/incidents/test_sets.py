@@ -179,6 +179,25 @@ def _stalled_switchover(stage: SetCluster) -> None:
         dump.close()
 
 
+def _role_wanted_on_a_lagging_replica(stage: SetCluster) -> None:
+    replica, dump = stage.instance(master=False), _dump(stage)
+    name, node = f"mariadb:{replica['metadata']['labels']['hamgr.io/instance']}", _host(replica)
+    try:
+        stage.wait(lambda: "behind" in stage.state(name), LAG_S, "the replica to lag")
+        began = len(stage.events())
+        for order in (("switchover", "mariadb-set"), ("move", "mariadb-set", node, "--promoted")):
+            with pytest.raises(NotInTime, match="is not in step"):
+                stage.order(*order)
+        stage.order("move", "mariadb-set", node, "--promoted", "--anyway")
+        with pytest.raises(NotInTime, match="stays promoted"):
+            stage.order("wait", "--timeout", "3s")
+        assert stage.query("SELECT @@read_only") == [(0,)]
+        assert [event.text for event in stage.events()[began:] if event.resource == "writes"] == []
+    finally:
+        stage.order("clear", "mariadb-set")
+        dump.close()
+
+
 def _frozen(stage: SetCluster) -> None:
     node = _host(stage.instance(master=True))
     stage.sandbox.freeze(node)
@@ -259,6 +278,7 @@ PAIR = (
     Incident("master's and replica's host crash together", _master_and_replica),
     Incident("all hosts crash at once", _all_hosts),
     Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
+    Incident("role wanted on a replica that lags", _role_wanted_on_a_lagging_replica, stays=True),
     Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
     Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
     Incident("wrong replication password", _wrong_password, stays=True),

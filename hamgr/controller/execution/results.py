@@ -178,10 +178,22 @@ class OperationResults:
         self._cluster_state.update(result.op.node, lambda state: as_before(state, executed))
         if action.id in run.graph.in_flight:
             run.graph.fail(action.id)
-        if self._refusals.note(result.op.name, result.op.task, result.reason):
-            text = f"{result.op.task} of {result.op.name} on {result.op.node} refused: {result.reason}"
-            self._recorder.emit("refused", text, level="warning", node=result.op.node, resource=result.op.name)
+        name, node = result.op.name, result.op.node
+        undone = result.op.task == "demote" and self._keep_master(name)
+        if self._refusals.note(name, result.op.task, result.reason) or undone:
+            text = f"{result.op.task} of {name} on {node} refused: {result.reason}"
+            self._recorder.emit("refused", text, level="warning", node=node, resource=name, undone=undone)
         self._take_attributes(result)
+
+    def _keep_master(self, instance: str) -> bool:
+        """It is not demoted, so what was stopped for that has to run again at once. True: that has ended an order."""
+        primitive, before = base_of(instance), self._cluster_state.overrides
+        left = before.promoted(self._cluster.configured.clones.get(primitive, ""), primitive)
+        self._set_overrides(left)
+        rests = self._cluster.configured.unique.get(primitive, False) and self._refusals.rest(instance)
+        if rests or left is not before:
+            self._transitions.reschedule(f"{instance} stays promoted")
+        return left is not before
 
     def _take_attributes(self, result: OpResult) -> None:
         """Put on record what an agent has said of its node; the scheduler is asked again if that may matter to it."""

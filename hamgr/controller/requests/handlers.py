@@ -18,6 +18,7 @@ from hamgr.api.wire import to_value
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NvSet, Primitive
+from hamgr.cib.roles import PROMOTED
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.disks.inquiry import look
 from hamgr.controller.fencing.targets import PodTarget, find_pod
@@ -355,6 +356,8 @@ class RequestHandlers:
                 f"the role, `hamgr ban {order.resource} NODE` the instance there, `--anyway` all of them"
             )
             raise Refusal(text, Exit.USAGE)
+        if order.role == PROMOTED and not order.anyway and sets.is_replicated(self._parts, order.resource):
+            sets.require_successor(self._parts, order.resource, order.node)
         return self._orders.move(order, by)
 
     def _ban(self, order: api.Ban, by: str) -> api.Constrained:

@@ -15,7 +15,7 @@ from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.overrides import Order, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step
 
 
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
@@ -68,14 +68,36 @@ def _chosen(peers: Sequence[Peer], order: api.Switchover) -> Peer:
     if not there:
         where = f" on {order.node}" if order.node else ""
         raise Refusal(f"no instance{where} could be promoted: those that run are {placed}", Exit.NO_OBJECT)
-    best = max(there, key=lambda peer: peer.score)
+    best = max(there, key=lambda peer: (is_in_step(peer.instance, peer.attributes), peer.score))
     if best.score <= 0 and not order.accept_loss:
-        why = best.attributes.get(f"state-{best.instance}") or "its agent gives it no promotion score"
+        why = _against(best)
         raise Refusal(
             f"{best.instance} on {best.node} cannot take over without loss: {why}. `--accept-loss` promotes it anyway",
             Exit.ERROR,
         )
+    if not order.accept_loss:
+        _require_in_step(peers, best, "`--accept-loss` tries it all the same")
     return best
+
+
+def require_successor(parts: Parts, resource: str, node: str) -> None:
+    """Raises Refusal when the role of a replicated set would go to an instance on that node which is not in step."""
+    peers = parts.peers.of(_with_roles(parts, resource)[1])
+    there = [peer for peer in peers if peer.node == node]
+    if there and not any(peer.role == PROMOTED or is_in_step(peer.instance, peer.attributes) for peer in there):
+        _require_in_step(peers, there[0], "`--anyway` moves the role as soon as it is")
+
+
+def _require_in_step(peers: Sequence[Peer], chosen: Peer, otherwise: str) -> None:
+    """Raises Refusal. Without a master nobody is in step, and no client is there to be kept away."""
+    serves = any(peer.role == PROMOTED and not peer.lost for peer in peers)
+    if serves and not is_in_step(chosen.instance, chosen.attributes):
+        text = f"{chosen.instance} on {chosen.node} is not in step: {_against(chosen)}. Nothing was changed"
+        raise Refusal(f"{text}: try again when `hamgr status` says nothing against it; {otherwise}", Exit.ERROR)
+
+
+def _against(peer: Peer) -> str:
+    return peer.attributes.get(f"{STATE}{peer.instance}") or "its agent gives it no promotion score"
 
 
 def reseed(parts: Parts, order: api.Reseed, by: str) -> api.Done:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import structlog
 
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
@@ -24,6 +25,7 @@ from hamgr.controller.transition.promotions_first import promotions_first
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.transition.staying import staying
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, Transition
 from hamgr.scheduler.unpack.status import read_options
@@ -140,16 +142,30 @@ class Scheduling:
             self._cluster_state.update(node, lambda state: followed(state, configured, self._parts.agents, next_id))
 
     def _one_at_a_time(self, cib: Cib, transition: Transition) -> Transition:
-        """A changed definition reaches the instances of a replicated set one after the other."""
+        """A changed definition reaches the instances of a replicated set one after the other, and its role moves
+        when it can."""
         now, configured = self._cluster.time(), self._cluster.configured
         peers_of, refused = self._parts.peers.of, self._refusals.pending
-        chosen, why = in_turn(cib, transition, configured, peers_of, lambda again: schedule(again, now), refused)
+        told, chosen, why = in_turn(cib, transition, configured, peers_of, lambda again: schedule(again, now), refused)
+        chosen, stays = self._staying(told, chosen)
+        why += stays
         if chosen is not transition:
             self._refusals.look_again()
         if why != self._transitions.waiting_restarts:
             self._transitions.waiting_restarts = why
             log.info("restarts_wait", why=why)
         return chosen
+
+    def _staying(self, cib: Cib, transition: Transition) -> tuple[Transition, tuple[str, ...]]:
+        """Switchovers wait that would be refused; not one that has begun, nor one whose loss somebody has accepted."""
+        now, unique = self._cluster.time(), self._cluster.configured.unique
+        orders = self._cluster_state.overrides.orders
+        demoted = {base_of(action.resource) for action in transition.actions if action.task == "demote"}
+        demoted -= {base_of(action.resource) for action in self._transitions.left_operations if action.task == "demote"}
+        demoted -= {order.resource for order in orders if order.name == "accept_loss"}
+        resting = self._refusals.resting - {order.resource for order in orders if order.name == "switchover"}
+        sets = {name: self._parts.peers.of(name) for name in sorted(demoted) if unique.get(name)}
+        return staying(cib, transition, sets, lambda again: schedule(again, now), resting)
 
     def _begin(self, transition: Transition, busy: Busy, limits: Limits, why: str) -> TransitionRun | None:
         then, transition = "", self._ordered(transition)  # first: what is put off has to keep others waiting

@@ -13,7 +13,7 @@ class Transitions:
         self.run: TransitionRun | None = None  # None: no transition is under way
         self.left: tuple[TransitionRun, ...] = ()  # earlier ones, of which operations have not ended
         self.last: Transition | None = None  # what the scheduler has answered last
-        self.waiting_restarts: tuple[str, ...] = ()  # why restarts of a replicated set's instances wait
+        self.waiting_restarts: tuple[str, ...] = ()  # why restarts and switchovers of replicated sets wait
         self.changes = 0  # how often something happened that the scheduler had to see
         self._reasons: list[str] = ["a new leader"]
 

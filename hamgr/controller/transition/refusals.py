@@ -17,6 +17,7 @@ from hamgr.controller.transition.followers import found_in_role
 from hamgr.scheduler.transition import Transition
 
 _PAUSE_S = 2.0
+_FIRST_REST_S, _LONGEST_REST_S = 10.0, 600.0  # each attempt at a demotion keeps clients away
 _STAYS = {"promote": 0, "demote": 8}  # what a probe would say of the role that the instance still has
 
 
@@ -28,12 +29,31 @@ class Refusals:
         self._clock = clock
         self._told: dict[tuple[str, str], str] = {}  # (instance, task): the last reason
         self._due: float | None = None
+        self._rests: dict[str, tuple[float, float]] = {}  # primitive: until when, and for how long
 
     def note(self, instance: str, task: str, why: str) -> bool:
         """Something was refused; False: for the same reason as last time."""
         self._due = self._clock() + _PAUSE_S
         known, self._told[instance, task] = self._told.get((instance, task)), why
         return known != why
+
+    def rest(self, instance: str) -> bool:
+        """A demotion was refused: its set is left alone for a while, twice as long each time in a row.
+
+        False: it rests already, so that did not keep the demotion back.
+        """
+        name, now = base_of(instance), self._clock()
+        until, last_s = self._rests.get(name, (float("-inf"), 0.0))
+        if now < until:
+            return False
+        for_s = min(2 * last_s, _LONGEST_REST_S) if now - until < _LONGEST_REST_S else _FIRST_REST_S
+        self._rests[name] = (now + for_s, for_s)
+        return True
+
+    @property
+    def resting(self) -> frozenset[str]:
+        """The primitives, by their configured ids, whose promoted instance is not to be asked again yet."""
+        return frozenset(name for name, (until, _) in self._rests.items() if self._clock() < until)
 
     def look_again(self) -> None:
         """Something else has to wait for a moment: ask the scheduler again after the pause."""
@@ -42,6 +62,7 @@ class Refusals:
     def end(self, resource: str) -> None:
         """An instance of a clone was promoted or demoted, or that has failed: what was refused before is history."""
         self._told = {key: why for key, why in self._told.items() if base_of(key[0]) != base_of(resource)}
+        self._rests.pop(base_of(resource), None)
 
     def settle(self, transition: Transition) -> None:
         """Forget what was refused of clones of which nothing is to be promoted, demoted or started any more.

@@ -86,8 +86,8 @@ def in_turn(
     peers_of: Callable[[str], Iterable[Peer]],
     schedule: Callable[[Cib], Transition],
     refused: Collection[str] = (),
-) -> tuple[Transition, tuple[str, ...]]:
-    """The transition with at most one restart of each replicated set, and why others wait.
+) -> tuple[Cib, Transition, tuple[str, ...]]:
+    """What the scheduler is told, its transition with at most one restart of each set, and why others wait.
 
     schedule: asks the scheduler again. refused: of which sets an instance has refused to change its role.
     """
@@ -117,13 +117,13 @@ def in_turn(
         for member in _together(configured, f"{name}:{number}")
     }
     if not kept:
-        return transition, ()
+        return cib, transition, ()
     held = tuple(_as_restarted(state, kept, transition.actions) for state in cib.node_states)
     for leaves in (one.leaves for one in turns.values() if one.leaves):  # another one may be on the same node
         unfit = promotion_score(leaves, -INFINITY)
         held = tuple(history.set_attributes(state, unfit) for state in held)
-    again = schedule(replace(cib, node_states=held))
-    return again, tuple(one.why for one in turns.values() if one.why)
+    told = replace(cib, node_states=held)
+    return told, schedule(told), tuple(one.why for one in turns.values() if one.why)
 
 
 def _telling(configured: Configured, clone: str, peers_of: Callable[[str], Iterable[Peer]]) -> str:

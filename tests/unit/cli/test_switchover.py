@@ -10,6 +10,7 @@ from hamgr.api.events import Event
 from hamgr.api.requests import Switched
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli import switchover
+from hamgr.cli.exits import CommandError
 
 
 def test_a_refusal_of_another_set_is_not_given_as_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -35,3 +36,12 @@ def test_all_that_were_in_step_are_waited_for_and_no_others() -> None:
         switchover.not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
     )
     assert switchover.not_in_step(before, status("", "", "kept out"), "db") == ""
+
+
+def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: pytest.MonkeyPatch) -> None:
+    old, new = (Event(at, "refused", f"{at} reason", resource="db:0", data={"undone": True}) for at in ("old", "new"))
+    monkeypatch.setattr(switchover, "_events", lambda *_: [(0.0, old), (1.0, new)])
+    monkeypatch.setattr(switchover, "_status", lambda _: status("", ""))
+    store: Any = None
+    with pytest.raises(CommandError, match="all is as it was: new reason"):
+        switchover._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), [old])

@@ -1,0 +1,79 @@
+"""A master that serves keeps its role while nobody could take it over, whatever locations say. Pure.
+
+The clients' service is stopped before the demotion is tried. Were that left to the agent's refusal, the scheduler would
+order the same again and again, and never start the service where the master still is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+
+from hamgr.cib import history
+from hamgr.cib.model import Cib, Location
+from hamgr.cib.records import replace
+from hamgr.cib.scores import INFINITY
+from hamgr.controller.tree import tree, whole_of
+from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.scheduler.transition import Transition
+
+
+def staying(
+    cib: Cib,
+    transition: Transition,
+    sets: Mapping[str, Sequence[Peer]],
+    schedule: Callable[[Cib], Transition],
+    resting: Collection[str] = (),
+) -> tuple[Transition, tuple[str, ...]]:
+    """The transition without the switchovers that have to wait, and why they do.
+
+    sets: the instances of those to look at, by their primitive. schedule: asks the scheduler again. resting: of which
+    of them the master has refused its demotion a short while ago.
+    """
+    told = []
+    for name, peers in sets.items():
+        master = next((peer for peer in peers if peer.role == PROMOTED and not peer.lost), None)
+        if master is None or master.score <= 0 or not _does(transition, "demote", [master]):
+            continue  # without a score its agent does not want it either, or it is the disk below the database
+        others = [peer for peer in peers if peer.node and peer is not master]
+        behind = [p for p in others if p.role == UNPROMOTED and not is_in_step(p.instance, p.attributes)]
+        if name in resting:
+            why = f"{master.instance} has refused to be demoted, and is asked again later"
+            own = _scored(cib, [master], master.score)  # a restart in turn takes that away
+            tries = [_scored(_unbound(own, master), others, -INFINITY)]
+        elif _does(transition, "promote", behind) and not _does(transition, "stop", [master]):
+            why = f"{master.instance} stays promoted until {', '.join(peer.instance for peer in behind)} is in step"
+            tries = [_scored(cib, behind, -INFINITY), _scored(_unbound(cib, master), others, -INFINITY)]
+        else:
+            continue
+        for held in tries:
+            again = schedule(held)
+            stays = not _does(again, "demote", [master])
+            if stays or _does(again, "promote", others):  # else it has failed, say: that waits for nothing
+                cib, transition = held, again
+                told += [why] if stays else []
+                break
+    return transition, tuple(told)
+
+
+def _does(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
+    names = {peer.instance for peer in peers}
+    return any(action.task == task and action.resource in names for action in transition.actions)
+
+
+def _scored(cib: Cib, peers: Iterable[Peer], score: int) -> Cib:
+    """With that promotion score for these instances. By instance, not by node: two may be on the same."""
+    states = {state.name: state for state in cib.node_states}
+    for peer in peers:
+        states[peer.node] = history.set_attributes(states[peer.node], promotion_score(peer.instance, score))
+    return replace(cib, node_states=tuple(states.values()))
+
+
+def _unbound(cib: Cib, master: Peer) -> Cib:
+    """Without the locations of a set's role, and those that drive its master from its node."""
+    whole = whole_of(cib, master.instance)
+    ids = set() if whole is None else {part.id for part in tree(whole)}
+
+    def binds(one: Location) -> bool:
+        return one.rsc in ids and (one.role == PROMOTED or (one.node == master.node and one.score < 0))
+
+    return replace(cib, constraints=tuple(c for c in cib.constraints if not (isinstance(c, Location) and binds(c))))

@@ -1,0 +1,170 @@
+"""A switchover that cannot be done keeps no client from the master."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from fixtures.leader_world import World
+
+from hamgr.cib import history
+from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.controller.requests.orders import doing
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
+from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.store.requests import Request
+
+TEXT = """
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - clone: set
+    promotable: true
+    meta: {globally-unique: true, clone-max: 2}
+    of:
+      group: member
+      members:
+        - {id: disk, agent: volume, params: {claim: "data-{instance}"}}
+        - {id: db, agent: dummy}
+  - {id: writes, agent: dummy}
+constraints:
+  - colocation: {resource: writes, with: set, with-role: Promoted}
+  - order: {first: set, first-action: promote, then: writes, then-action: start}
+"""
+
+
+def serving(size: int = 2) -> tuple[World, Peer, Peer]:
+    """A set at rest, its master and a replica."""
+    world = World.at_rest(TEXT.replace("clone-max: 2", f"clone-max: {size}"))
+    for peer in world.parts.peers.of("db"):
+        says(world, peer, 100)
+    world.transitions.reschedule("scores")
+    world.settle()
+    master, replica = (next(p for p in world.parts.peers.of("db") if p.role == role) for role in (PROMOTED, UNPROMOTED))
+    assert world.where("writes") == [master.node]
+    return world, master, replica
+
+
+def says(world: World, peer: Peer, score: int, state: str | None = None) -> None:
+    told = {f"master-{peer.instance}": str(score), f"state-{peer.instance}": state}
+    world.cluster_state.update(peer.node, lambda before: history.set_attributes(before, told))
+    world.advance()
+
+
+def order(world: World, kind: str, **body: Any) -> None:
+    request = Request("1", kind, {"resource": "set", **body}, "anna", 0.0)
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+
+
+def during(world: World, seconds: float, *, refusing: bool = False) -> list[str]:
+    """What is done meanwhile. refusing: no demotion is."""
+    done = []
+    for _ in range(round(seconds / 0.2)):
+        world.advance()
+        for op in list(world.executor.in_flight):
+            if op.task != "monitor" and op.resource != "disk":
+                done.append(f"{op.task} {op.resource}")
+            if refusing and (op.task, op.resource) == ("demote", "db"):
+                world.executor.in_flight.remove(op)
+                world.leader.operation_ended(OpResult(op, Ocf.ERR_GENERIC, ExecStatus.DONE, "no", waiting=True))
+            elif op in world.executor.in_flight:
+                world.end(op)
+    return done
+
+
+Want = Callable[[World, Peer, Peer], None]
+LOCATIONS: dict[str, Want] = {
+    "drawn": lambda world, _, replica: order(world, "move", node=replica.node, role=PROMOTED, anyway=True),
+    "banned": lambda world, master, _: order(world, "ban", node=master.node, role=PROMOTED),
+}
+SWITCHED = ["stop writes", "demote db", "promote db", "start writes"]
+REFUSED = ["stop writes", "demote db", "start writes"]
+
+
+@pytest.mark.parametrize(("kind", "more"), [("switchover", {}), ("move", {"role": PROMOTED})])
+def test_the_role_is_not_ordered_to_a_replica_that_lags(kind: str, more: dict[str, str]) -> None:
+    world, _, replica = serving()
+    says(world, replica, 1, "60 s behind")
+    with pytest.raises(Refusal, match=r"is not in step: 60 s behind\. Nothing was changed: try again"):
+        order(world, kind, node=replica.node, **more)
+    assert not world.cluster_state.overrides.entries()
+
+
+def test_who_accepts_the_loss_waits_for_nothing() -> None:
+    world, _, replica = serving()
+    says(world, replica, 1, "60 s behind")
+    order(world, "switchover", accept_loss=True)
+    assert during(world, 3)[:3] == SWITCHED[:3]
+
+
+@pytest.mark.parametrize("want", LOCATIONS.values(), ids=LOCATIONS)
+def test_a_location_waits_until_the_replica_is_in_step(want: Want) -> None:
+    world, master, replica = serving()
+    says(world, replica, 1, "60 s behind")
+    want(world, master, replica)
+    assert during(world, 5) == []
+    assert f"until {replica.instance} is in step" in doing(world.transitions, []).doing
+    says(world, replica, 100)
+    assert during(world, 5) == SWITCHED
+    assert world.where("writes") == [replica.node]
+
+
+def test_a_banned_role_goes_to_the_replica_that_is_in_step() -> None:
+    world, master, replica = serving(3)
+    says(world, replica, 200, "it does not answer")
+    LOCATIONS["banned"](world, master, replica)
+    assert during(world, 3) == SWITCHED
+    assert world.where("writes") not in ([master.node], [replica.node])
+
+
+WANTS: dict[str, Want] = {**LOCATIONS, "moved off": lambda world, master, _: order(world, "ban", node=master.node)}
+
+
+@pytest.mark.parametrize("want", WANTS.values(), ids=WANTS)
+def test_clients_are_back_at_once_after_a_refused_demotion_and_left_alone_ever_longer(want: Want) -> None:
+    world, master, replica = serving()
+    want(world, master, replica)
+    assert during(world, 1.6, refusing=True) == REFUSED
+    assert world.where("writes") == [master.node]
+    assert during(world, 8, refusing=True) == []
+    assert during(world, 6, refusing=True) == REFUSED
+    assert during(world, 14, refusing=True) == []
+    during(world, 10)
+    assert world.where("writes") == [replica.node]
+
+
+def test_the_last_step_of_a_restart_gives_the_clients_back_as_well() -> None:
+    world, master, replica = serving()
+    world.cluster_state.update(master.node, lambda state: history.outdated(state, master.instance))
+    world.transitions.reschedule("a restart")
+    assert during(world, 8, refusing=True) == REFUSED
+    during(world, 10)
+    assert world.where("writes") == [replica.node]
+
+
+def test_a_master_that_cannot_stay_is_not_asked_without_a_pause() -> None:
+    world, master, _ = serving()
+    world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute(master.node, "standby", "on"))
+    world.transitions.reschedule("a standby")
+    assert during(world, 6, refusing=True).count("demote db") <= 4
+
+
+def test_a_master_that_fails_meanwhile_is_recovered_at_once() -> None:
+    world, master, replica = serving()
+    LOCATIONS["drawn"](world, master, replica)
+    during(world, 2, refusing=True)
+    world.report(next(op for op in world.executor.recurring() if op.name == master.instance), 9)
+    assert "promote db" in during(world, 3)
+
+
+def test_an_order_ends_with_the_refusal_and_the_next_one_is_tried_at_once() -> None:
+    world, _, _ = serving()
+    for _ in range(2):
+        order(world, "switchover")
+        assert during(world, 1.6, refusing=True) == REFUSED
+        assert not world.cluster_state.overrides.entries()
+    assert [code for code, _ in world.told].count("refused") == 2
+    assert during(world, 30) == []
