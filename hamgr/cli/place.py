@@ -9,17 +9,21 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import Ban, Clear, Cleared, Constrained, Move
+from hamgr.api.requests import Ban, Clear, Cleared, Constrained, Move, Switchover
+from hamgr.cib.model import Clone
+from hamgr.cib.roles import PROMOTED, UNPROMOTED
 from hamgr.cli.carry_out import carry_out, carry_out_through, order_options
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.live import read_live
+from hamgr.cli.live import Live, read_live
 from hamgr.cli.output import TEXT
 from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.render.times import day_and_time
-from hamgr.controller.state.foresight import Foresight
+from hamgr.cli.switching import switch
+from hamgr.controller.state.foresight import Foresight, roles_of
+from hamgr.controller.tree import is_unique, whole_of
 from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -58,14 +62,18 @@ def ban(ctx: click.Context, /, resource: str, node: str, **given: Any) -> int:
 
 
 def _order(ctx: click.Context, kind: type[Move | Ban], resource: str, node: str, given: dict[str, Any]) -> int:
-    role = "Promoted" if given["promoted"] else ""
+    role = PROMOTED if given["promoted"] else ""
     request = kind(resource, node, role, given["lifetime"], once=given["once"], anyway=given["anyway"])
     store = open_store(target(ctx))
     try:
-        seen, happens = _preview(store, request)
+        live = _live(store)
+        seen, happens = (None, "") if live is None else _preview(live, request)
         if happens and given["output"] == TEXT:
             click.echo(happens)
         more = {} if seen is None else plain(seen)
+        if live is not None and seen is not None and _is_switchover(live, request, seen):
+            _, away_s = switch(store, Switchover(resource, node), given["output"])  # first: a failure leaves nothing
+            more = {**more, "away_s": away_s}
         said = partial(_said, request, "" if happens or seen is None else "nothing has to move for it: ")
         carry_out_through(store, request, said, given["output"], given["wait_s"], **more)
     finally:
@@ -73,17 +81,33 @@ def _order(ctx: click.Context, kind: type[Move | Ban], resource: str, node: str,
     return Exit.OK
 
 
-def _preview(store: Store, request: Move | Ban) -> tuple[Foresight | None, str]:
-    """What it will lead to, also in lines; None where this machine cannot tell: the leader looks at it in any case."""
+def _live(store: Store) -> Live | None:
+    """None where this machine cannot tell what an order leads to: the leader looks at it in any case."""
     try:
-        live = read_live(store)
+        return read_live(store)
     except CommandError:
-        return None, ""
+        return None
+
+
+def _preview(live: Live, request: Move | Ban) -> tuple[Foresight, str]:
+    """What it will lead to, also in lines."""
     live.require_resource(request.resource)
     live.require_node(request.node)
     order = live.overrides.prefer if isinstance(request, Move) else live.overrides.ban
     seen = live.foresee(overrides=order(request.resource, request.node, request.role))
     return seen, what_happens(seen, live.usual_ms())
+
+
+def _is_switchover(live: Live, request: Move | Ban, seen: Foresight) -> bool:
+    """Whether an order takes the role from the master of a replicated set now. What would not get there is left to the
+    leader, which says why."""
+    if not isinstance(request, Move) or request.role != PROMOTED or request.anyway or seen.fenced:
+        return False
+    whole, parts = whole_of(live.cib(), request.resource), live.parts(request.resource)
+    if not (isinstance(whole, Clone) and is_unique(whole)):
+        return False
+    now, then = roles_of(live.places(), parts), roles_of(seen.places, parts)
+    return PROMOTED in now.values() and (now.get(request.node), then.get(request.node)) == (UNPROMOTED, PROMOTED)
 
 
 def _said(request: Move | Ban, before: str, answer: Constrained) -> str:

@@ -154,6 +154,7 @@ def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
         kvs.live.wait(lambda: kvs.live.attributes(there).get(f"reads-{other}") == "yes")
         done = kvs.live.hamgr("move", "set", there, "--promoted")
         assert done.returncode == 0, done.stderr
+        assert f"{other} on {there} takes writes; there were none for" in done.stdout
         kvs.live.wait(lambda: kvs.promoted()[1] == there and kvs.whole())
     assert re.search(rf"{there}\W+Promoted", kvs.live.hamgr("locate", "set").stdout)
     kvs.live.hamgr("clear", "set")

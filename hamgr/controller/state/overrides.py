@@ -104,6 +104,19 @@ class Overrides:
             return self
         return replace(self, locations=locations, orders=orders)
 
+    def switched(self, clone: str, node: str) -> Overrides:
+        """Once an instance on that node is promoted: if a switchover wanted that, without an earlier move of the role,
+        which would take it back; else the same object."""
+        switch = self.locations.get(_switch_id(clone))
+        if switch is None or switch.node != node:
+            return self
+        return replace(self, locations={key: e for key, e in self.locations.items() if not self._is_overruled(e)})
+
+    def _is_overruled(self, entry: Override) -> bool:
+        """Whether it is a move of the role against a switchover under way: the two would weigh the same."""
+        switch = self.locations.get(_switch_id(entry.resource))
+        return switch is not None and entry.role == switch.role and entry.score > 0 and entry.node != switch.node
+
     def in_step(self, instance: str) -> Overrides:
         """Once an instance follows again, or is promoted: without the order to copy the others' data, since it might
         replace the newest by now; the same object when there was none."""
@@ -190,6 +203,7 @@ class Overrides:
         locations = tuple(
             Location(entry.id, entry.resource, node=entry.node, score=entry.score, role=entry.role)
             for entry in self.locations.values()
+            if not self._is_overruled(entry)
         )
         return replace(
             self.apply_options(cib),

@@ -9,17 +9,17 @@ import pytest
 from hamgr.api.events import Event
 from hamgr.api.requests import Switched
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
-from hamgr.cli import switchover
+from hamgr.cli import switching
 from hamgr.cli.exits import CommandError
 
 
 def test_a_refusal_of_another_set_is_not_given_as_the_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     refused = [("db:0", "commits wait for a replica"), ("other:1", "it lacks 3 transactions")]
     events = [(float(at), Event("", "refused", why, resource=name)) for at, (name, why) in enumerate(refused)]
-    monkeypatch.setattr(switchover, "_events", lambda *_: events)
+    monkeypatch.setattr(switching, "_events", lambda *_: events)
     store: Any = None
-    assert switchover._refused(store, Switched("db:1", "n2", "db:0"), 0.0) == "commits wait for a replica"
-    assert switchover._refused(store, Switched("web:1", "n2", "web:0"), 0.0) == ""
+    assert switching._refused(store, Switched("db:1", "n2", "db:0"), 0.0) == "commits wait for a replica"
+    assert switching._refused(store, Switched("web:1", "n2", "web:0"), 0.0) == ""
 
 
 def status(*states: str) -> StatusDoc:
@@ -33,15 +33,15 @@ def status(*states: str) -> StatusDoc:
 def test_all_that_were_in_step_are_waited_for_and_no_others() -> None:
     before = status("", "", "kept out")
     assert (
-        switchover.not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
+        switching.not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
     )
-    assert switchover.not_in_step(before, status("", "", "kept out"), "db") == ""
+    assert switching.not_in_step(before, status("", "", "kept out"), "db") == ""
 
 
 def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: pytest.MonkeyPatch) -> None:
     old, new = (Event(at, "refused", f"{at} reason", resource="db:0", data={"undone": True}) for at in ("old", "new"))
-    monkeypatch.setattr(switchover, "_events", lambda *_: [(0.0, old), (1.0, new)])
-    monkeypatch.setattr(switchover, "_status", lambda _: status("", ""))
+    monkeypatch.setattr(switching, "_events", lambda *_: [(0.0, old), (1.0, new)])
+    monkeypatch.setattr(switching, "_status", lambda _: status("", ""))
     store: Any = None
     with pytest.raises(CommandError, match="all is as it was: new reason"):
-        switchover._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), [old])
+        switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), [old])

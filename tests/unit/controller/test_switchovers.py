@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import io
 from collections.abc import Callable
 from typing import Any
 
 import pytest
-from fixtures.leader_world import World
+from click.testing import CliRunner
+from fixtures.leader_world import World, cluster_file
 
+from hamgr.api.exits import Exit
+from hamgr.api.requests import Switchover
 from hamgr.cib import history
+from hamgr.cli import place
+from hamgr.cli.exits import CommandError
+from hamgr.cli.live import Live
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.orders import doing
 from hamgr.controller.requests.refusal import Refusal
@@ -168,3 +175,40 @@ def test_an_order_ends_with_the_refusal_and_the_next_one_is_tried_at_once() -> N
         assert not world.cluster_state.overrides.entries()
     assert [code for code, _ in world.told].count("refused") == 2
     assert during(world, 30) == []
+
+
+@pytest.mark.parametrize("refusing", [False, True])
+def test_a_switchover_ends_an_earlier_move_of_the_role_if_it_succeeds(refusing: bool) -> None:
+    world, master, replica = serving()
+    order(world, "move", node=master.node, role=PROMOTED)
+    order(world, "switchover", node=replica.node)
+    assert during(world, 5, refusing=refusing) == (REFUSED if refusing else SWITCHED)
+    assert list(world.cluster_state.overrides.entries()) == (["cli-prefer-set"] if refusing else [])
+
+
+def moved(world: World, monkeypatch: pytest.MonkeyPatch, *arguments: str, fails: bool = False) -> list[str]:
+    """What `hamgr move set ... --promoted` orders, one after the other."""
+    asked = []
+
+    def switch(_store: object, request: Switchover, _output: str) -> tuple[None, float]:
+        asked.append(f"switchover to {request.node}")
+        if fails:
+            raise CommandError("it has not caught up", Exit.TIMEOUT)
+        return None, 0.3
+
+    live = Live({}, cluster_file(world.text, world.agents.specs()), world.cluster_state, "n1", int(world.time))
+    monkeypatch.setattr(place, "target", lambda _: None)
+    monkeypatch.setattr(place, "open_store", lambda _: io.StringIO())
+    monkeypatch.setattr(place, "read_live", lambda _: live)
+    monkeypatch.setattr(place, "switch", switch, raising=False)
+    monkeypatch.setattr(place, "carry_out_through", lambda _, request, *_a, **_k: asked.append(request.kind))
+    assert bool(CliRunner().invoke(place.move, ["set", *arguments, "--promoted"]).exception) is fails
+    return asked
+
+
+def test_a_move_of_the_role_is_a_switchover_and_lasts_only_after_that(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, master, replica = serving()
+    assert moved(world, monkeypatch, replica.node) == [f"switchover to {replica.node}", "move"]
+    assert moved(world, monkeypatch, replica.node, fails=True) == [f"switchover to {replica.node}"]
+    assert moved(world, monkeypatch, replica.node, "--anyway") == ["move"]
+    assert moved(world, monkeypatch, master.node) == ["move"]

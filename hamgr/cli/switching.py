@@ -1,0 +1,121 @@
+"""A switchover from its order to its end, for `hamgr switchover` and `hamgr move --promoted`."""
+
+from __future__ import annotations
+
+import time
+from datetime import datetime
+
+import click
+
+from hamgr.api.events import Event
+from hamgr.api.exits import Exit
+from hamgr.api.requests import Switched, Switchover
+from hamgr.api.status import StatusDoc
+from hamgr.cib.instances import base_of
+from hamgr.cli.exits import CommandError
+from hamgr.cli.leader_client import ask_through
+from hamgr.cli.output import TEXT
+from hamgr.executor.sets import is_in_step
+from hamgr.store.eventlog import read_events
+from hamgr.store.store import Store
+
+_LOOK_S = 0.1
+_GRACE_S = 5.0  # beyond the order's own time, until the leader has told what became of it
+_TELLING = ("stop", "demote", "promote", "start")
+
+
+def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, float | None]:
+    """Order it and wait until the set is whole again; people are told as it goes. With the answer, for how many seconds
+    nobody took writes. Raises CommandError, StoreError."""
+    began, before, earlier = time.time(), _status(store), _undone(store)
+    answer = ask_through(store, order)
+    if output == TEXT:
+        click.echo(f"{answer.instance} on {answer.node} is to be promoted")
+    deadline = time.monotonic() + order.timeout_s + _GRACE_S
+    if not _promoted(store, answer, deadline, earlier):
+        why = _refused(store, answer, began) or "`hamgr events` says what happened"
+        raise CommandError(f"{answer.instance} was not promoted within {order.timeout_s:g} s: {why}", Exit.TIMEOUT)
+    away_s = _outage_s(store, began)
+    while behind := not_in_step(before, _status(store), base_of(answer.instance)):
+        if time.monotonic() >= deadline:
+            told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
+            raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
+        time.sleep(_LOOK_S)
+    if output == TEXT:
+        away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
+        click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
+    return answer, away_s
+
+
+def _status(store: Store) -> StatusDoc:
+    entry = store.get("status")
+    try:
+        return StatusDoc.from_value(None if entry is None else entry.value)
+    except ValueError:  # the leader writes it anew
+        return StatusDoc("")
+
+
+def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:
+    """The instances of a resource that were in step before and are not now, each with why; empty: there are none."""
+
+    def in_step(doc: StatusDoc) -> set[str]:
+        attributes = {node.name: node.attributes for node in doc.nodes}
+        placed = ((leaf.id, node) for leaf in doc.leaves() if base_of(leaf.id) == resource for node in leaf.nodes)
+        return {name for name, node in placed if is_in_step(name, attributes.get(node, {}))}
+
+    missing = in_step(before) - in_step(now)
+    return "; ".join(f"{leaf.id}: {leaf.note or leaf.role}" for leaf in now.leaves() if leaf.id in missing)
+
+
+def _promoted(store: Store, order: Switched, deadline: float, earlier: list[Event]) -> bool:
+    """Wait until the instance is the promoted one and nothing is under way any more.
+
+    Raises CommandError when the leader has undone the order. earlier: what it had undone before.
+    """
+    while time.monotonic() < deadline:
+        doc = _status(store)
+        found = next((leaf for leaf in doc.leaves() if leaf.id == order.instance), None)
+        if found is not None and found.role == "Promoted" and order.node in found.nodes and doc.transition is None:
+            return True
+        for event in _undone(store) if doc.transition is None else ():
+            if event.resource == order.before and event not in earlier:
+                raise CommandError(f"{order.instance} was not promoted, all is as it was: {event.text}", Exit.ERROR)
+        time.sleep(_LOOK_S)
+    return False
+
+
+def _events(store: Store, since: float) -> list[tuple[float, Event]]:
+    found = []
+    for _, value in read_events(store):
+        event = Event.from_value(value)
+        try:
+            at = datetime.fromisoformat(event.at).timestamp()
+        except ValueError:
+            continue
+        if at >= since:
+            found.append((at, event))
+    return found
+
+
+def _undone(store: Store) -> list[Event]:
+    """The refusals that have ended a switchover."""
+    return [event for _, event in _events(store, 0.0) if event.code == "refused" and event.data.get("undone")]
+
+
+def _refused(store: Store, order: Switched, since: float) -> str:
+    """What an instance of the same set has refused last; empty: nothing."""
+    ours = (event for _, event in reversed(_events(store, since)) if base_of(event.resource) == base_of(order.instance))
+    return next((event.text for event in ours if event.code == "refused"), "")
+
+
+def _outage_s(store: Store, since: float) -> float | None:
+    """For how long nobody took writes, by what the cluster has told: from the first thing that was stopped or demoted
+    to the last that was promoted or started. None: nothing of it is on record."""
+    steps = [
+        (at - float(event.data.get("took_ms", 0)) / 1000, at, event.data["task"])
+        for at, event in _events(store, since)
+        if event.code == "operation" and event.data.get("task") in _TELLING
+    ]
+    ends = [began for began, _, task in steps if task in ("stop", "demote")]
+    begins = [ended for _, ended, task in steps if task in ("promote", "start")]
+    return round(max(begins) - min(ends), 3) if ends and begins else None
