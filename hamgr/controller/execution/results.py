@@ -147,7 +147,8 @@ class OperationResults:
         if failed:
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has failed")
         elif action is not None and in_flight and executed.rc != action.target_rc:
-            self._transitions.reschedule(f"{result.op.name} was found on {result.op.node}")
+            what = "promoted" if result.op.task == "promote" else "found"  # a set's promotion is on record as a find
+            self._transitions.reschedule(f"{result.op.name} was {what} on {result.op.node}")
         elif in_flight and run is not self._transitions.run:  # what had to wait for it may go on
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has ended")
 
