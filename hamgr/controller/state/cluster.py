@@ -97,7 +97,8 @@ class Cluster:
         namespaces. Other pods may carry our labels: they are others'.
         """
         known = self._state.homes
-        entries = [entry for state in self.cib().node_states for entry in state.resources]
+        states = () if self.configuration is None else self.cib().node_states
+        entries = [entry for state in states for entry in state.resources]
         started = started_in(entries)
         spaces = {namespace for namespace, _ in known | started}
         orphans = {base_of(entry.id) for entry in entries} - {resource for _, resource in known}
