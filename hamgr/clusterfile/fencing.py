@@ -101,13 +101,13 @@ class FenceDevice(Section):
         if source is not None and not re.match(r"(secret/[-.a-z0-9]+|file:/.+)\Z", source):
             problems.append((("params-from",), f"'{source}': write secret/NAME or file:/PATH"))
         given = (pair for values in self.params for pair in values.values.items())
-        refusals = dict.fromkeys(_why_refused(name, str(value)) for name, value in given)
+        refusals = dict.fromkeys(why_refused(name, str(value)) for name, value in given)
         problems += [(("params",), why) for why in refusals if why]
         raise_all("FenceDevice", problems)
         return self
 
 
-def _why_refused(name: str, value: str) -> str:
+def why_refused(name: str, value: str) -> str:
     """Why a fence device may not have this parameter in the cluster file; empty: it may."""
     if not PARAMETER_NAME.match(name):
         return f"{name!r} is no name of a parameter: letters, digits, - and _"

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from hamgr.cib import model
+from hamgr.clusterfile.fencing import why_refused
 from hamgr.clusterfile.options import PRIMITIVE_META
 from hamgr.importer.ledger import Ledger, Raw, add, plain_sets
 from hamgr.importer.resources import imported_operations
@@ -73,6 +74,9 @@ def _device(ledger: Ledger, device: model.Primitive) -> Raw:
     if pairs.get("pcmk_reboot_action") in ("off", "reboot"):
         raw["action"] = pairs["pcmk_reboot_action"]
         special.add("pcmk_reboot_action")
+    refused = {name: why for name, value in pairs.items() if (why := why_refused(name, value))}
+    ledger.notes += [f"fence device {device.id}: not all of it is imported; {why}" for why in refused.values()]
+    special |= refused.keys()
     add(raw, "params", plain_sets(device.params, lambda name, _: name not in special))
     add(raw, "nodes", hosts)
     add(raw, "meta", ledger.known(device.meta, PRIMITIVE_META, "meta-attribute", f"device {device.id}"))

@@ -102,6 +102,13 @@ def test_fence_devices_and_topology(cib_file: Path) -> None:
     assert [(entry.node, entry.levels[0].devices) for entry in fencing.topology] == [("web2", ("strip",))]
 
 
+def test_a_devices_parameter_that_is_roots_to_give_stays_behind_alone(cib_file: Path) -> None:
+    cib_file.write_text(CIB.replace('<nvpair id="i2"', '<nvpair id="i3" name="community" value="a b"/><nvpair id="i2"'))
+    file, notes, *_ = translate(cib_file, "shop")
+    assert [dict(one.values) for one in file.fencing.devices[0].params] == [{"ip": "10.0.0.1"}]
+    assert any("'community' has a blank" in note and "params-from" in note for note in notes)
+
+
 @pytest.mark.parametrize(
     "words",
     [
