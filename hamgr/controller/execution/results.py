@@ -221,7 +221,7 @@ class OperationResults:
         """An instance is promoted: what an operator has ordered for that is done."""
         primitive = base_of(instance)
         clone = self._cluster.configured.clones.get(primitive, "")
-        left = self._cluster_state.overrides.switched(clone, node).promoted(clone, primitive)
+        left = self._cluster_state.overrides.switched(self._cluster.cib(), clone, node).promoted(clone, primitive)
         if (without := left.in_step(instance)) is not left:  # nor is it restarted for that
             self._cluster_state.update(node, lambda state: history.no_longer_outdated(state, instance))
             text = f"{instance} is promoted, and keeps its data: the others are to be copies of it"

@@ -13,6 +13,7 @@ from typing import Any
 from hamgr.cib.model import Bundle, Cib, Clone, Group, Location, Node, NvSet, Primitive, Resource, Ticket
 from hamgr.cib.scores import INFINITY
 from hamgr.cib.typed import checked
+from hamgr.controller.tree import whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
 
@@ -104,18 +105,20 @@ class Overrides:
             return self
         return replace(self, locations=locations, orders=orders)
 
-    def switched(self, clone: str, node: str) -> Overrides:
+    def switched(self, cib: Cib, clone: str, node: str) -> Overrides:
         """Once an instance on that node is promoted: if a switchover wanted that, without an earlier move of the role,
         which would take it back; else the same object."""
         switch = self.locations.get(_switch_id(clone))
         if switch is None or switch.node != node:
             return self
-        return replace(self, locations={key: e for key, e in self.locations.items() if not self._is_overruled(e)})
+        return replace(self, locations={key: e for key, e in self.locations.items() if not self._is_overruled(cib, e)})
 
-    def _is_overruled(self, entry: Override) -> bool:
-        """Whether it is a move of the role against a switchover under way: the two would weigh the same."""
-        switch = self.locations.get(_switch_id(entry.resource))
-        return switch is not None and entry.role == switch.role and entry.score > 0 and entry.node != switch.node
+    def _is_overruled(self, cib: Cib, entry: Override) -> bool:
+        """Whether it is a move of the role, by any name of the set, against a switchover under way: the two would
+        weigh the same."""
+        whole = whole_of(cib, entry.resource) if entry.role and entry.score > 0 else None
+        switch = None if whole is None else self.locations.get(_switch_id(whole.id))
+        return switch is not None and entry.role == switch.role and entry.node != switch.node
 
     def in_step(self, instance: str) -> Overrides:
         """Once an instance follows again, or is promoted: without the order to copy the others' data, since it might
@@ -203,7 +206,7 @@ class Overrides:
         locations = tuple(
             Location(entry.id, entry.resource, node=entry.node, score=entry.score, role=entry.role)
             for entry in self.locations.values()
-            if not self._is_overruled(entry)
+            if not self._is_overruled(cib, entry)
         )
         return replace(
             self.apply_options(cib),

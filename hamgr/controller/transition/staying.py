@@ -40,7 +40,12 @@ def staying(
             why = f"{master.instance} has refused to be demoted, and is asked again later"
             own = _scored(cib, [master], master.score)  # a restart in turn takes that away
             tries = [_scored(_unbound(own, master), others, -INFINITY)]
-        elif _does(transition, "promote", behind) and not _does(transition, "stop", [master]):
+        elif _does(transition, "stop", [master]):
+            continue
+        elif not _does(transition, "promote", peers):
+            why = f"{master.instance} stays promoted until another instance can take over"
+            tries = [_scored(_unbound(cib, master), others, -INFINITY)]
+        elif _does(transition, "promote", behind):
             why = f"{master.instance} stays promoted until {', '.join(peer.instance for peer in behind)} is in step"
             tries = [_scored(cib, behind, -INFINITY), _scored(_unbound(cib, master), others, -INFINITY)]
         else:

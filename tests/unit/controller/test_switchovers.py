@@ -119,6 +119,22 @@ def test_a_location_waits_until_the_replica_is_in_step(want: Want) -> None:
     assert world.where("writes") == [replica.node]
 
 
+def test_a_banned_role_waits_as_well_for_a_replica_that_cannot_be_promoted_at_all() -> None:
+    world, master, replica = serving()
+    says(world, replica, -1_000_000, "replication stopped")
+    LOCATIONS["banned"](world, master, replica)
+    assert during(world, 5) == []
+    says(world, replica, 100)
+    assert during(world, 5) == SWITCHED
+
+
+def test_a_set_that_is_to_have_no_master_waits_for_nobody() -> None:
+    world, _, replica = serving()
+    says(world, replica, -1_000_000, "replication stopped")
+    order(world, "target-role", role=UNPROMOTED)
+    assert during(world, 3) == SWITCHED[:2]
+
+
 def test_a_banned_role_goes_to_the_replica_that_is_in_step() -> None:
     world, master, replica = serving(3)
     says(world, replica, 200, "it does not answer")
@@ -184,6 +200,14 @@ def test_a_switchover_ends_an_earlier_move_of_the_role_if_it_succeeds(refusing: 
     order(world, "switchover", node=replica.node)
     assert during(world, 5, refusing=refusing) == (REFUSED if refusing else SWITCHED)
     assert list(world.cluster_state.overrides.entries()) == (["cli-prefer-set"] if refusing else [])
+
+
+def test_also_one_that_has_named_a_member_of_the_set() -> None:
+    world, master, replica = serving()
+    order(world, "move", resource="db", node=master.node, role=PROMOTED)
+    order(world, "switchover", node=replica.node)
+    assert during(world, 5) == SWITCHED
+    assert not world.cluster_state.overrides.entries()
 
 
 def moved(world: World, monkeypatch: pytest.MonkeyPatch, *arguments: str, fails: bool = False) -> list[str]:
