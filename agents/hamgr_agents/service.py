@@ -179,6 +179,9 @@ class ServiceAgent(Agent):
         """
         via, namespace, name = access(ctx).kube, ctx.text("namespace"), ctx.text("service")
         selector = selector_for(ctx.cluster, ctx.text("resource"), reads=_serves_reads(ctx))
+        known = look_up(ctx, SERVICE, name, namespace)
+        if known is not None and selects(known, {**selector, **labels}):  # a start reads it once more, after the label
+            return ""
         try:
             service = via.get(SERVICE.path(name, namespace))
         except NotFound as error:
