@@ -79,7 +79,7 @@ incidents: setup ## master and slave on MariaDB through their incidents, each wi
 campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each
 	@$(BIN)/python -m hamgr_sandbox.campaign.bugs $(BUG)
 
-kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (17 minutes on two cores; JOBS=4 plays more side by side; LEVEL=node POINT=17 plays one again)
+kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (half an hour on two cores; JOBS=4 plays more side by side; LEVEL=node POINT=17 plays one again)
 	@set -o pipefail; HAMGR_KILL_EVERY=$(or $(EVERY),1) HAMGR_KILL_LEVEL="$(LEVEL)" HAMGR_KILL_POINT=$(or $(POINT),0) \
 	  $(BIN)/pytest -q -rP -n $(or $(JOBS),2) --dist worksteal -k "every_point or frozen_leader" tests/integration/daemon/test_hamgrd_killed.py \
 	  $(if $(LEVEL),,tests/integration/fencer/test_killed.py tests/integration/agents) | awk ' \
