@@ -69,14 +69,15 @@ def _chosen(peers: Sequence[Peer], order: api.Switchover) -> Peer:
         where = f" on {order.node}" if order.node else ""
         raise Refusal(f"no instance{where} could be promoted: those that run are {placed}", Exit.NO_OBJECT)
     best = max(there, key=lambda peer: (is_in_step(peer.instance, peer.attributes), peer.score))
-    if best.score <= 0 and not order.accept_loss:
+    if order.accept_loss:
+        return best
+    _require_in_step(peers, best, "`--accept-loss` tries it all the same")  # first: while a master serves, one can wait
+    if best.score <= 0:
         why = _against(best)
         raise Refusal(
             f"{best.instance} on {best.node} cannot take over without loss: {why}. `--accept-loss` promotes it anyway",
             Exit.ERROR,
         )
-    if not order.accept_loss:
-        _require_in_step(peers, best, "`--accept-loss` tries it all the same")
     return best
 
 

@@ -100,6 +100,13 @@ def test_the_role_is_not_ordered_to_a_replica_that_lags(kind: str, more: dict[st
     assert not world.cluster_state.overrides.entries()
 
 
+def test_nobody_is_advised_to_lose_data_while_the_master_serves() -> None:
+    world, _, replica = serving()
+    says(world, replica, -1_000_000, "10 s behind")  # as after a promotion that it has refused
+    with pytest.raises(Refusal, match=r"is not in step: 10 s behind\. Nothing was changed: try again"):
+        order(world, "switchover")
+
+
 def test_who_accepts_the_loss_waits_for_nothing() -> None:
     world, _, replica = serving()
     says(world, replica, 1, "60 s behind")
