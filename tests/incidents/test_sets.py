@@ -277,8 +277,9 @@ PAIR = (
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
     Incident("all hosts crash at once", _all_hosts),
-    Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
+    # In this order: who has refused a promotion is not wanted for a minute.
     Incident("role wanted on a replica that lags", _role_wanted_on_a_lagging_replica, stays=True),
+    Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
     Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
     Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
     Incident("wrong replication password", _wrong_password, stays=True),
