@@ -35,7 +35,7 @@ def staying(
         if master is None or master.score <= 0 or not _does(transition, "demote", [master]):
             continue  # without a score its agent does not want it either, or it is the disk below the database
         others = [peer for peer in peers if peer.node and peer is not master]
-        behind = [p for p in others if p.role == UNPROMOTED and not is_in_step(p.instance, p.attributes)]
+        behind = [peer for peer in others if peer.role == UNPROMOTED and not _could_take_over(peer, transition)]
         if name in resting:
             why = f"{master.instance} has refused to be demoted, and is asked again later"
             own = _scored(cib, [master], master.score)  # a restart in turn takes that away
@@ -58,6 +58,11 @@ def staying(
                 told += [why] if stays else []
                 break
     return transition, tuple(told)
+
+
+def _could_take_over(peer: Peer, transition: Transition) -> bool:
+    """Not one that is restarted first, whatever it has said last: nobody would take writes meanwhile."""
+    return is_in_step(peer.instance, peer.attributes) and not _does(transition, "stop", [peer])
 
 
 def _does(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:

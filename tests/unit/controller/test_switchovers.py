@@ -243,3 +243,14 @@ def test_a_move_of_the_role_is_a_switchover_and_lasts_only_after_that(monkeypatc
     assert moved(world, monkeypatch, replica.node, fails=True) == [f"switchover to {replica.node}"]
     assert moved(world, monkeypatch, replica.node, "--anyway") == ["move"]
     assert moved(world, monkeypatch, master.node) == ["move"]
+
+
+def test_a_role_that_prefers_the_old_master_stays_away_while_that_is_restarted() -> None:
+    """Both were without the role for the whole restart."""
+    world, master, _ = serving()
+    order(world, "move", node=master.node, role=PROMOTED)
+    world.cluster_state.update(master.node, lambda state: history.outdated(state, master.instance))
+    world.transitions.reschedule("a restart")
+    done = during(world, 10)
+    assert done.index("start writes") < done.index("start db"), done
+    assert done[: done.index("start db")].count("demote db") == 1
