@@ -136,8 +136,13 @@ class ClientHalf(Half):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        assert isinstance(transport, asyncio.Transport)
-        transport.pause_reading()
+        # Not now: Debian 12's Python 3.11.2 begins to read after this call, paused or not, and a client that speaks
+        # first would lose its first words. What is called soon still comes before the first read.
+        asyncio.get_running_loop().call_soon(self._begin)
+
+    def _begin(self) -> None:
+        assert self.transport is not None
+        self.transport.pause_reading()
         self._accepted(self)
 
 
