@@ -44,3 +44,9 @@ def why_roots(parameter: str, value: str) -> str:
     if not is_open_secret(parameter) and _NO_PLAIN_WORD.search(value):
         return "has a blank, a leading - or a character of the shell, and agents paste it into command lines"
     return ""
+
+
+def host_map(text: str) -> list[tuple[str, str]]:
+    """The entries of a `pcmk_host_map` (`node:plug;node:plug`) as (node, plug); what an entry lacks is empty."""
+    parted = (entry.partition(":") for entry in re.split(r"[;\s]+", text) if entry)
+    return [(node, plug) for node, _, plug in parted]

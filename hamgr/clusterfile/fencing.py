@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BeforeValidator, Field, ValidationInfo, model_validator
 
-from hamgr.cib.fence_parameters import AGENT, ORDERS, PARAMETER_NAME, is_open_secret, is_powerful, why_roots
+from hamgr.cib.fence_parameters import AGENT, ORDERS, PARAMETER_NAME, host_map, is_open_secret, is_powerful, why_roots
 from hamgr.clusterfile.options import instead
 from hamgr.clusterfile.resources import Operations, PrimitiveMeta
 from hamgr.clusterfile.values import (
@@ -116,7 +116,7 @@ def why_refused(name: str, value: str) -> str:
     if name == "pcmk_host_argument" and (value in ORDERS or is_powerful(value) or is_open_secret(value)):
         return f"pcmk_host_argument: '{value}' does not tell an agent which machine is meant; mostly that is 'plug'"
     if name == "pcmk_host_map":
-        plugs = (entry.partition(":")[2] for entry in re.split(r"[;\s]+", value))
+        plugs = (plug for _, plug in host_map(value))
         return next((f"pcmk_host_map: {plug!r} {why}" for plug in plugs if (why := why_roots("plug", plug))), "")
     if not name.startswith("pcmk_") and (why := why_roots(name, value)):
         return f"'{name}' {why}: keep it in a file of root's (params-from: file:/etc/hamgr/NAME)"

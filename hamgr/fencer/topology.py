@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr.cib.durations import parse_ms
+from hamgr.cib.fence_parameters import host_map
 
 
 class FencingConfigError(ValueError):
@@ -123,15 +124,12 @@ class DeviceConfig:
 
 
 def _host_map(device: str, text: str) -> dict[str, str]:
-    found = {}
-    for entry in re.split(r"[;\s]+", text.strip()):
-        if not entry:
-            continue
-        node, _, plug = entry.partition(":")
+    entries = host_map(text)
+    for node, plug in entries:
         if not (node and plug):
-            raise FencingConfigError(f"fence device {device}: pcmk_host_map has {entry!r}: write NODE:PLUG;NODE:PLUG")
-        found[node] = plug
-    return found
+            half = node or plug
+            raise FencingConfigError(f"fence device {device}: pcmk_host_map has {half!r}: write NODE:PLUG;NODE:PLUG")
+    return dict(entries)
 
 
 @dataclass(frozen=True, slots=True)
