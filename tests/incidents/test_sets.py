@@ -214,7 +214,7 @@ def _started_by_the_kubelet(stage: SetCluster) -> None:
         stage.wait(lambda: _servers(stage, pod) - before, 10, "the kubelet to start the server again")
 
     stage.sandbox.partition(node)
-    stage.later(0.5, crash_and_restart)  # while it still has its disk
+    stage.later(0.0, crash_and_restart)  # while it still has its disk
     stage.later(12, lambda: stage.sandbox.heal(node))
 
 

@@ -228,16 +228,18 @@ class DemoCluster:
 
     _address: tuple[str, int] | None = None
 
-    def connect_to(self, host: str, port: int) -> pymysql.Connection[pymysql.cursors.Cursor]:
-        """A new connection to one server."""
+    def connect_to(
+        self, host: str, port: int, answer_s: float = ANSWER_TIMEOUT_S
+    ) -> pymysql.Connection[pymysql.cursors.Cursor]:
+        """A new connection to one server. answer_s: how long each answer is waited for."""
         return pymysql.connect(
             host=host,
             port=port,
             user="root",
             password=self.password,
             connect_timeout=CONNECT_TIMEOUT_S,
-            read_timeout=ANSWER_TIMEOUT_S,
-            write_timeout=ANSWER_TIMEOUT_S,
+            read_timeout=answer_s,
+            write_timeout=answer_s,
             ssl_disabled=True,  # or pymysql reads the system's authorities each time, which counts as an outage here
         )
 

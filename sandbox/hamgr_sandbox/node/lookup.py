@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Collection
 from typing import Any
 
 from hamgr_sandbox.client import ApiError, Client
 from hamgr_sandbox.node.environment import MissingReference, Sources, references
 
 Json = dict[str, Any]
+_KNOWN_S = 0.25  # for a newer state of what is known
 
 
 class Lookup:
@@ -30,10 +33,22 @@ class Lookup:
         """The Secrets and ConfigMaps that a pod mentions; those that do not exist are left out. Raises ApiError."""
         secrets, config_maps = references(pod)
         base = f"/api/v1/namespaces/{pod['metadata']['namespace']}"
-        return Sources(
-            {name: found for name in secrets if (found := await self._get(f"{base}/secrets/{name}"))},
-            {name: found for name in config_maps if (found := await self._get(f"{base}/configmaps/{name}"))},
+        found = await asyncio.gather(
+            self._all(f"{base}/secrets", secrets), self._all(f"{base}/configmaps", config_maps)
         )
+        return Sources(*found)
+
+    async def _all(self, collection: str, names: Collection[str]) -> dict[str, Json]:
+        found = await asyncio.gather(*(self._watched(f"{collection}/{name}") for name in names))
+        return {name: obj for name, obj in zip(names, found, strict=True) if obj}
+
+    async def _watched(self, path: str) -> Json | None:
+        """A kubelet watches these: on a node that is cut off it starts a container again without waiting for them."""
+        try:
+            async with asyncio.timeout(_KNOWN_S if path in self._last else None):
+                return await self._get(path)
+        except TimeoutError:
+            return self._last.get(path)
 
     async def _existing(self, path: str, otherwise: str) -> Json:
         found = await self._get(path)
