@@ -213,6 +213,9 @@ class ServiceAgent(Agent):
 
     def _lead(self, ctx: ActionContext, pod: Obj | None) -> None:
         """Where the endpoints are ours to make: send clients to this pod, or nowhere."""
+        known = look_up(ctx, SERVICE, ctx.text("service"), ctx.text("namespace"))
+        if known is not None and not is_ours_to_lead(known):  # clients wait; should that be old, the next look sees it
+            return
         service = find_service(access(ctx).kube, ctx.text("service"), ctx.text("namespace"))
         if service is not None and is_ours_to_lead(service):
             lead_to(access(ctx).kube, service, pod)

@@ -19,6 +19,7 @@ from hamgr.controller.placement.node_constraints import CORDONED
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.state.overrides import Overrides
+from hamgr.controller.transition.clients_first import is_left_to_clients
 from hamgr.controller.transition.disk_order import holder, holds_disk
 from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
@@ -89,10 +90,10 @@ class OperationResults:
     def _is_being_ended(self, op: Op) -> bool:
         """Whether what a monitor looks at is about to be stopped, or only sends clients to a node where the fence of a
         pod has cut them off."""
-        present, spec = self._transitions.run, self._cluster.agents.get(op.agent)
+        present = self._transitions.run
         if present is not None and present.ends(op.name, op.node):
             return True
-        return spec is not None and spec.capabilities.runs_nothing and op.node in self._fenced()
+        return self._cluster.runs_nothing(op.agent) and op.node in self._fenced()
 
     def _record(self, action: GraphAction | None, executed: Result, result: OpResult) -> None:
         fatal = self._cluster.options().start_failure_is_fatal
@@ -148,7 +149,7 @@ class OperationResults:
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has failed")
         elif action is not None and in_flight and executed.rc != action.target_rc:
             what = "promoted" if result.op.task == "promote" else "found"  # a set's promotion is on record as a find
-            self._transitions.reschedule(f"{result.op.name} was {what} on {result.op.node}")
+            self._tell_scheduler(result, f"{result.op.name} was {what} on {result.op.node}")
         elif in_flight and run is not self._transitions.run:  # what had to wait for it may go on
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has ended")
 
@@ -215,13 +216,25 @@ class OperationResults:
         has_caught_up = is_in_step(name, state.attributes) and not is_in_step(name, before.attributes)
         may_take_over = has_caught_up and any(rule.code == CORDONED for rule in self._cluster_state.rules)
         if may_take_over or any(not each.startswith(PREFIXES) for each in new):
-            self._transitions.reschedule(f"{result.op.name} has new attributes on {result.op.node}")
+            self._tell_scheduler(result, f"{result.op.name} has new attributes on {result.op.node}")
+
+    def _tell_scheduler(self, result: OpResult, why: str) -> None:
+        """At once; of a promotion that has succeeded, once its clients are sent on, where that is all that is left."""
+        op = result.op
+        others = [each for each in self._transitions.unfinished if (each.resource, each.task) != (op.name, op.task)]
+        promoted = op.task == "promote" and result.rc is Ocf.OK
+        if promoted and is_left_to_clients(others, self._cluster.runs_nothing):
+            self._transitions.ask_again(why)
+        else:
+            self._transitions.reschedule(why)
 
     def _end_orders(self, instance: str, node: str) -> None:
         """An instance is promoted: what an operator has ordered for that is done."""
         primitive = base_of(instance)
         clone = self._cluster.configured.clones.get(primitive, "")
-        left = self._cluster_state.overrides.switched(self._cluster.cib(), clone, node).promoted(clone, primitive)
+        assert self._cluster.configuration is not None
+        switched = self._cluster_state.overrides.switched(self._cluster.configuration, clone, node)
+        left = switched.promoted(clone, primitive)
         if (without := left.in_step(instance)) is not left:  # nor is it restarted for that
             self._cluster_state.update(node, lambda state: history.no_longer_outdated(state, instance))
             text = f"{instance} is promoted, and keeps its data: the others are to be copies of it"

@@ -15,6 +15,7 @@ from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.beside import Busy, as_being_started, beside, busy_with
+from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.disk_order import extra_edges
 from hamgr.controller.transition.followers import followed
@@ -174,7 +175,7 @@ class Scheduling:
             then = "what runs where is known"
         elif len((walked := promotions_first(transition, self._refusals.pending)).actions) < len(transition.actions):
             then = "the promotion comes before what else is to be started"
-        walked = beside(walked, busy)
+        walked = monitors_last(beside(walked, busy), self._cluster.runs_nothing)
         if not _is_something(walked):
             log.debug("all_has_to_wait", why=why)
             return None

@@ -865,3 +865,44 @@ def test_clients_that_the_fence_of_a_pod_cuts_off_are_no_failure_of_their_servic
         world.leader.fence_orders.fence_pod(pod, reason("operator", user="root"), "root")
     world.leader.operation_ended(OpResult(monitor, Ocf.NOT_RUNNING, ExecStatus.DONE))
     assert bool(history.fail_counts(world.cluster_state.state(monitor.node))) is not fenced
+
+
+WITH_CLIENTS = f"""{TEXT}  - {{id: writes, agent: service, params: {{service: rw, resource: db}}}}
+constraints:
+  - colocation: {{resource: writes, with: set, with-role: Promoted}}
+  - order: {{first: set, first-action: promote, then: writes, then-action: start}}
+"""
+
+
+def _until_the_promotion_of_a_switchover() -> tuple[World, Op]:
+    world = SetWorld.at_rest(WITH_CLIENTS)
+    sets.switchover(world.parts, api.Switchover("set"), "anna@vm")
+    world.until(lambda: any(each.resource == "db" for each in world.ops("promote")))
+    (promote,) = (each for each in world.ops("promote") if each.resource == "db")
+    return world, promote
+
+
+def test_in_a_switchover_neither_scheduler_nor_monitors_come_before_the_clients() -> None:
+    world, promote = _until_the_promotion_of_a_switchover()
+    run, changed = world.transitions.run, {promote.name, *(op.name for op in world.executor.recurring())}
+    assert len([name for name in changed if name.startswith("db:")]) == 2, "the old master has no monitor yet"
+    world.end(promote)
+    world.advance()
+    assert world.transitions.run is run
+    assert [(op.task, op.name, op.node) for op in world.executor.in_flight] == [("start", "writes", promote.node)]
+    assert world.transitions.wanted, "it is asked afterwards"
+    world.settle()
+    assert {op.name for op in world.executor.recurring() if op.resource == "db"} == {"db:0", "db:1", "db:2"}
+
+
+@pytest.mark.parametrize("task", ["promote", "start"])
+def test_monitors_that_have_waited_for_a_switchover_begin_when_it_fails(task: str) -> None:
+    world, failing = _until_the_promotion_of_a_switchover()
+    if task == "start":
+        world.until(lambda: bool(world.ops("start", "writes")))
+        (failing,) = world.ops("start", "writes")
+    world.end(failing, 1)
+    world.settle()
+    running = {name for name, _ in world.truth if name.startswith("db:")}
+    assert len(running) >= 2
+    assert {op.name for op in world.executor.recurring() if op.resource == "db"} == running
