@@ -284,7 +284,8 @@ class ServiceAgent(Agent):
             with self._lock:
                 self._lagging.pop((ctx.name, ctx.node), None)
             return ActionResult(Ocf.OK)
-        self._lead(ctx, pod)
+        if _is_active(ask_for(ctx, POD, name, namespace)):  # a fence may just have led the clients away
+            self._lead(ctx, pod)
         return self._behind(ctx, name)
 
     def _behind(self, ctx: ActionContext, pod: str) -> ActionResult:

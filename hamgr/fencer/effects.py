@@ -18,7 +18,7 @@ from hamgr.fencer.records import FenceRecord, PodRef, VolumeRef
 from hamgr.fencer.seen import NodeSeen, Seen
 from hamgr.kube import nodes, parked, pods, services, volumes
 from hamgr.kube.at_once import at_once
-from hamgr.kube.errors import Conflict, Invalid, NotFound
+from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, POD, name_of
 
@@ -53,6 +53,9 @@ def _cut_clients(kube: Kube, act: Act, seen: Seen) -> None:
             services.deactivate(kube, pod.name, pod.namespace, pod.uid, seen.pods[pod.uid].revision)
 
     at_once(cut, act.pods)
+    for namespace in sorted({pod.namespace for pod in act.pods}):  # after the label, or `service` would lead them back
+        with suppress(Forbidden):  # no proof hangs on it
+            services.lead_away(kube, namespace, {pod.uid for pod in act.pods})
 
 
 def _unpark(kube: Kube, act: Act, seen: Seen) -> None:

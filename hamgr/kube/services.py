@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
-from hamgr.kube.errors import NotFound
+from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
@@ -149,6 +150,18 @@ def lead_to(kube: Kube, service: Mapping[str, Any], pod: Mapping[str, Any] | Non
     for part, address in zip_longest((name, f"{name}-2"), addresses):  # a slice has addresses of one family
         wanted = {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)
         _lead_slice(kube, service, part, wanted)
+
+
+def lead_away(kube: Kube, namespace: str, uids: Collection[str]) -> None:
+    """Empty the EndpointSlices of hamgr's own that lead to one of these pods, but for those that change meanwhile.
+
+    Raises Forbidden, Unavailable.
+    """
+    for part in kube.list(ENDPOINT_SLICE.collection(namespace), label_selector=f"{MANAGED_BY}={_MANAGER}").items:
+        if any((each.get("targetRef") or {}).get("uid") in uids for each in part.get("endpoints") or []):
+            metadata = {"uid": uid_of(part), "resourceVersion": revision_of(part)}
+            with suppress(NotFound, Conflict):
+                kube.patch_merge(ENDPOINT_SLICE.path(name_of(part), namespace), {"metadata": metadata, "endpoints": []})
 
 
 def _lead_slice(kube: Kube, service: Mapping[str, Any], name: str, wanted: Mapping[str, Any]) -> None:

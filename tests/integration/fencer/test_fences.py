@@ -19,7 +19,8 @@ from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Pattern, Phase, Target
 from hamgr.fencer.topology import Delay, FencingConfig, LevelConfig
 from hamgr.fencer.unfence import unfence, unfence_by_order
-from hamgr.kube.objects import LABEL_ROLE, NODE, POD, PVC, STATEFUL_SET, VOLUME_ATTACHMENT
+from hamgr.kube.objects import LABEL_ROLE, NODE, POD, PVC, SERVICE, STATEFUL_SET, VOLUME_ATTACHMENT
+from hamgr.kube.services import endpoints, lead_to
 
 LOST = reason("node-lost", node="n1")
 N1 = Target("n1")
@@ -63,6 +64,23 @@ def fence(make_fencer: Callable[..., Fencer], records: MemoryRecords) -> RunFenc
 
 def codes(record: FenceRecord) -> list[str]:
     return [tried.code for tried in record.tried]
+
+
+def test_clients_that_hamgr_leads_itself_are_cut_off_before_the_disk_is(
+    world: World, make_fencer: Callable[..., Fencer]
+) -> None:
+    """Kubernetes does not follow the label there; and they may still reach a host that we do not."""
+    world.pod("other-n2", "n2", volumes=[], labels={"hamgr.io/cluster": "t", "hamgr.io/resource": "other"})
+    for name, pod in (("db", "db-n1"), ("other", "other-n2")):
+        body = {"metadata": {"name": name}, "spec": {"ports": [{"port": 3306}]}}
+        running = world.kube.get(POD.path(pod, "default")) | {"status": {"podIP": "10.0.0.1"}}
+        lead_to(world.kube, world.kube.post(SERVICE.collection("default"), body), running)
+        assert endpoints(world.kube, "default", name)
+    world.attacher.allowed.clear()
+    make_fencer().fence(N1, LOST, "hamgrd n2", None, None)
+    wait_until(lambda: not endpoints(world.kube, "default", "db"))
+    assert [each.pod for each in endpoints(world.kube, "default", "other")] == ["other-n2"]
+    assert world.attacher.detached == []
 
 
 def test_by_volume(world: World, fence: RunFence, records: MemoryRecords) -> None:
