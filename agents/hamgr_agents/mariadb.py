@@ -34,9 +34,8 @@ _SHORTEST_S = 0.1
 _TURN_S = 1.0  # for which another action on the same server is waited for
 _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 
-# Server error codes that a living server gives (mysqld_error.h): the account or its rights are wrong, or it is full.
+# Server error codes that a living server gives (mysqld_error.h): the account or its rights are wrong.
 _ALIVE = {
-    1040: "has no connection left (max_connections)",
     1044: "does not let the monitoring account use the database",
     1045: "refuses the monitoring account's password",
     1129: "blocks this host after connection errors (FLUSH HOSTS)",
@@ -73,6 +72,7 @@ SQL_PARAMETERS = (
 )
 
 _LOST = 2013  # the client's own: no answer to a statement
+_TOO_MANY_CONNECTIONS = 1040
 _NO_DATABASE, _NO_TABLE, _NOT_ALLOWED = 1049, 1146, 1227
 
 # The binary log is for what others are to know: the row is nobody's business, and must not wait for a replica either.
@@ -124,6 +124,9 @@ class MariaDbAgent(PodAgent):
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
         except (pymysql.MySQLError, OSError) as error:
             code, said = _code_and_text(error)
+            if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
+                told = "has no connection left (max_connections): it takes no new clients, and its disk is not watched"
+                return Answer(degraded=f"{where} {told}", heard=True)
             if code in _ALIVE:
                 return Answer(remark=f"{where} {_ALIVE[code]}: {said}", heard=True)
             return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))

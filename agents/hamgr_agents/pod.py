@@ -12,6 +12,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from math import inf
 from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
@@ -90,6 +91,7 @@ from hamgr_agents.rivals import Rival, claims_of_disk, rivals
 _CONNECT_S = 1.0
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
+_KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
 _UNCONFIRMED = "removed without its kubelet's confirmation"
 _SOURCES = ("template", "template_from", "image")  # what a pod is made from: one of them
 
@@ -521,6 +523,13 @@ class PodAgent(Agent):
 
         in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
         hung, began = self._patience.hung(ctx), ctx.clock()
+        killed_at: dict[str, float] = {}  # by UID, of a pod that is stuck
+
+        def hangs(uid: str) -> bool:
+            """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
+            if uid == hung:
+                return ctx.clock() - began >= _HUNG_S
+            return min(ctx.clock() - killed_at.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= _KILLED_S
 
         def step() -> ActionResult | str:
             pod = find(access(ctx).kube, name, ctx.text("namespace"))
@@ -529,11 +538,13 @@ class PodAgent(Agent):
             if pod is not None and _was_started_by(ctx, pod):
                 if is_over(pod):
                     return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object")
-                if hopeless := self._why_no_end(ctx, pod, hung == uid_of(pod) and ctx.clock() - began >= _HUNG_S):
+                if hopeless := self._why_no_end(ctx, pod, hangs(uid_of(pod))):
                     return ActionResult(Ocf.ERR_GENERIC, f"pod {name} cannot be stopped: {hopeless}")
                 grace_s = self.grace_s(ctx, pod)
                 if not is_terminating(pod) or grace_s < min(grace_of(pod), deletion_grace_of(pod)):
                     delete_gracefully(access(ctx).kube, pod, grace_s)
+                    if grace_s < grace_of(pod):
+                        killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
                 return f"pod {name} was {_UNCONFIRMED}: {held}"
@@ -554,11 +565,7 @@ class PodAgent(Agent):
             return ""
         if kubelet := ctx.host(ctx.node).kubelet:
             return f"the kubelet of {ctx.node} does not work: {kubelet}"
-        return (
-            f"its processes wait for a disk that does not answer, for {_HUNG_S:g} s after being told to end"
-            if hangs
-            else ""
-        )
+        return "its processes do not end, as when they wait for a disk that does not answer" if hangs else ""
 
     def _namespace_by_labels(self, ctx: ActionContext) -> str | None:
         """Where the pod is of a resource whose definition is neither configured nor on record; None: nowhere."""

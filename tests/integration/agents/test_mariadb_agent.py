@@ -219,6 +219,20 @@ def test_a_server_that_does_not_answer_is_not_waited_for_long(
     assert agent.grace_s(ctx, pod) == 3
 
 
+def test_the_stop_of_a_silent_server_that_sigkill_does_not_end_fails_long_before_its_timeout(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Not even a login comes back from it, so nobody has found its disk to hang."""
+    monkeypatch.setattr("hamgr_agents.mariadb._IN_VAIN_S", 1)
+    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 0.5)
+    agent, _, _ = monitored(context, params)
+    world.script.stubborn.add("db-n1")
+    server.freeze()
+    result = agent.perform("stop", context("db", "n1", **params))
+    assert result.rc is Ocf.ERR_GENERIC
+    assert "cannot be stopped: its processes do not end" in result.reason
+
+
 def test_a_server_whose_disk_was_full_a_moment_ago_is_not_waited_for_long(
     world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore
 ) -> None:
@@ -290,7 +304,7 @@ def connect_if_possible(server: Server) -> Any:
         return None
 
 
-def test_a_server_without_free_connections_is_alive(
+def test_a_server_without_free_connections_is_told_of_and_not_recovered(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:
     agent, ctx, now = monitored(context, params)
@@ -301,7 +315,7 @@ def test_a_server_without_free_connections_is_alive(
             held.append(connection)
         now[0] += 20
         result = agent.perform("monitor", ctx)
-        assert result.rc is Ocf.OK
+        assert (result.rc, result.heard) == (Ocf.DEGRADED, True)
         assert "has no connection left" in result.reason
     finally:
         for connection in held:
