@@ -30,6 +30,10 @@ etcd:
 settings: {}
 #  times: {member-ttl: 5s}
 
+# hamgrd is in the group root, so that it can enter the kubelet's directories: there it sees disks that are full or read-only, and
+# what a reboot has left. It could also read what other pods on its node have mounted, Secrets too (docs/operations.md).
+lookAtDisks: true
+
 # Where hamgrd runs: by default on every node that has a kubelet, whatever its taints.
 nodeSelector: {}
 tolerations:

@@ -6,12 +6,13 @@ import http.client
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import structlog
 
-from hamgr.kube.host import DiskView, HostView, leftovers, look_at_disk, mounted_volumes
+from hamgr.kube.host import HostView, leftovers, look_at_disk, mounted_volumes
 from hamgr.store.errors import StoreError
 from hamgr.store.membership import HOSTS
 from hamgr.store.store import Leased, Store
@@ -63,11 +64,11 @@ class DiskWatch:
     def __init__(self, mountinfo: Path, kubelet_dir: Path) -> None:
         self._mountinfo = mountinfo
         self._kubelet_dir = kubelet_dir
-        self._found: tuple[dict[str, DiskView], tuple[str, ...]] = ({}, ())
+        self._found = HostView(unseen="its first look has not ended")
         self._thread: threading.Thread | None = None
 
-    def found(self) -> tuple[dict[str, DiskView], tuple[str, ...]]:
-        """The disks that something was wrong with at the last look, and the leftovers; the next look begins."""
+    def found(self) -> HostView:
+        """Disks and leftovers as they were at the last look; the next look begins."""
         if self._thread is None or not self._thread.is_alive():
             self._thread = threading.Thread(target=self._look, name="disks", daemon=True)
             self._thread.start()
@@ -75,20 +76,28 @@ class DiskWatch:
         return self._found
 
     def _look(self) -> None:
-        found = {}
+        found, unseen = {}, ""
         try:
             table = self._mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
+            left = leftovers(self._kubelet_dir, table)
         except OSError as error:
-            log.error("mount_table_unreadable", file=str(self._mountinfo), error=str(error))
+            self._found = HostView(unseen=_why(error))
             return
         for pv, path, options in mounted_volumes(table):
             try:
                 view = look_at_disk(path, options)
-            except OSError:  # unmounted meanwhile, or not ours to see
+            except PermissionError as error:
+                unseen = _why(error)
+            except OSError:  # unmounted meanwhile
                 continue
-            if view.trouble:
-                found[pv] = view
-        self._found = found, leftovers(self._kubelet_dir, table)
+            else:
+                if view.trouble:
+                    found[pv] = view
+        self._found = HostView(disks=found, leftovers=left, unseen=unseen)
+
+
+def _why(error: OSError) -> str:
+    return f"{error.filename}: {error.strerror}"
 
 
 class HostReporter:
@@ -126,18 +135,21 @@ class HostReporter:
     def _serve(self) -> None:
         while not self._stop.is_set():
             try:
-                self._tell(HostView(self._kubelet.trouble(), *self._disks.found(), self._blind()))
+                self._look()
             except StoreError as error:
                 log.info("host_not_reported", error=str(error))
             except Exception:
                 log.exception("host_look_failed")
             self._stop.wait(_LOOK_S)
 
+    def _look(self) -> None:
+        self._tell(replace(self._disks.found(), kubelet=self._kubelet.trouble(), blind=self._blind()))
+
     def _tell(self, view: HostView) -> None:
         """What is free on a full disk changes all the time: news is only which disks are in what trouble."""
         lease = self._lease()
         disks = {pv: (disk.full, disk.read_only) for pv, disk in view.disks.items()}
-        essence = (view.kubelet, disks, view.leftovers, view.blind)
+        essence = (view.kubelet, disks, view.leftovers, view.blind, view.unseen)
         if not lease or self._said == (lease, essence):
             return
         self._store.transact(puts={self._key: Leased(view.to_json(), lease)})

@@ -47,13 +47,14 @@ class HostView:
 
     kubelet: why it starts and stops nothing, as a clause; empty: nothing is known against it. disks: by
     PersistentVolume, those that something is wrong with. leftovers: as in `leftovers`. blind: that hamgrd does not see
-    the API server.
+    the API server. unseen: why it could not look at all disks and leftovers, so that there may be more; empty: it has.
     """
 
     kubelet: str = ""
     disks: Mapping[str, DiskView] = field(default_factory=dict)
     leftovers: tuple[str, ...] = ()
     blind: bool = False
+    unseen: str = ""
 
     def may_mount(self, volume: Volume) -> bool:
         """Whether a pod that comes for the disk now would get it as soon as it is attached."""
@@ -68,7 +69,8 @@ class HostView:
         """Read `to_json`'s answer. Raises ValueError."""
         try:
             disks = {str(pv): DiskView(**entry) for pv, entry in value["disks"].items()}
-            return checked(cls(value["kubelet"], disks, tuple(value["leftovers"]), value["blind"]))
+            unseen = value.get("unseen", "")  # an older hamgrd does not say
+            return checked(cls(value["kubelet"], disks, tuple(value["leftovers"]), value["blind"], unseen))
         except (TypeError, AttributeError, KeyError) as error:
             raise ValueError(f"not a host's entry: {error}") from None
 
@@ -90,11 +92,22 @@ def leftovers(kubelet_dir: Path, mountinfo: str) -> tuple[str, ...]:
     DRIVER/ID of its directories.
 
     It takes them for attached. A pod that comes for one before it has tidied up keeps it from that, and is refused the
-    disk with pauses of up to two minutes.
+    disk with pauses of up to two minutes. Raises OSError where there is no such directory, or it is closed to us.
     """
+    kubelet_dir.stat()
     mounted = set(mount_points(mountinfo))
-    known = [data.parent for data in kubelet_dir.glob("plugins/kubernetes.io/csi/*/*/vol_data.json")]
-    return tuple(sorted(f"{d.parent.name}/{d.name}" for d in known if str(d / "globalmount") not in mounted))
+    known = [home for driver in _within(kubelet_dir / "plugins/kubernetes.io/csi") for home in _within(driver)]
+    left = [home for home in known if str(home / "globalmount") not in mounted and (home / "vol_data.json").exists()]
+    return tuple(sorted(f"{home.parent.name}/{home.name}" for home in left))
+
+
+def _within(directory: Path) -> list[Path]:
+    """What is in a directory, if there is one. Raises OSError: a glob would take one that is closed for empty."""
+    try:
+        with os.scandir(directory) as entries:
+            return [Path(entry.path) for entry in entries]
+    except (FileNotFoundError, NotADirectoryError):
+        return []
 
 
 def look_at_disk(path: str, options: Collection[str] = ()) -> DiskView:

@@ -130,6 +130,17 @@ def test_hamgrd_sees_its_node_and_may_do_nothing_else():
     assert not container["securityContext"].get("privileged")
 
 
+def test_hamgrd_may_enter_the_kubelets_directories_unless_that_is_not_wanted():
+    """They are root's, with mode 0750."""
+
+    def groups(values):
+        spec = one(rendered(values)[0], "DaemonSet", "hamgr")["spec"]["template"]["spec"]
+        return spec["securityContext"].get("supplementalGroups")
+
+    assert groups(THREE) == [0]
+    assert groups(THREE | {"lookAtDisks": False}) is None
+
+
 def test_the_namespace_has_a_quota_for_the_priority_of_its_pods():
     """GKE creates no pod of a critical priority without one."""
     objects, _ = rendered(THREE)

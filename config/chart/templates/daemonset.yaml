@@ -39,6 +39,10 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        {{- if .Values.lookAtDisks }}
+        # The kubelet's directories are root's, with mode 0750.
+        supplementalGroups: [0]
+        {{- end }}
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd

@@ -124,6 +124,11 @@ class NodeObservations:
         view = self._hosts.get(node, HostView())
         return view if view.kubelet else replace(view, kubelet=self._kubelet_trouble(node))
 
+    def has_looked(self, node: str) -> bool:
+        """Whether the node's hamgrd has told of all its disks and leftovers: else `host` shows none for not knowing."""
+        view = self._hosts.get(node)
+        return node in self.members and view is not None and not view.unseen
+
     def _kubelet_trouble(self, node: str) -> str:
         obj = self.node_object(node)
         if obj is None:

@@ -191,7 +191,8 @@ class Parking:
             return
         nodes = self._cluster_state.memberships
         self._note_returns(nodes, began)
-        left = tuple(self._observations.host(node).leftovers for node in sorted(nodes))
+        seen = self._observations
+        left = tuple((seen.host(node).leftovers, seen.has_looked(node)) for node in sorted(nodes))
         situation = (self._transitions.changes, self._transitions.idle, tuple(sorted(nodes.items())), left)
         if situation != self._looked_when or (
             not self._left and began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
@@ -287,8 +288,9 @@ class Parking:
     def _could_mount(self, node: str, pods: Iterable[Obj], cache: Cache) -> bool:
         """Whether a pod that is parked on the node now would get its disk at once later on: nothing is left there of a
         mount before the machine went down. Where no hamgrd can tell, the kubelet is given time to tidy up."""
-        if node not in self._observations.members:
-            return self._clock() - self._down_at.get(node, float("-inf")) >= _TIDY_S
+        is_just_back = self._clock() - self._down_at.get(node, float("-inf")) < _TIDY_S
+        if is_just_back and not self._observations.has_looked(node):
+            return False
         disks = [disk for pod in pods for disk in _disks(pod, cache)]
         return all(disk is None or self._observations.host(node).may_mount(disk) for disk in disks)
 

@@ -181,7 +181,7 @@ class Reporter:
             no_quorum_policy=work.options.quorum_policy,
             failed=_failed_actions(cib),
             failcounts=_fail_counts(cib, work),
-            notices=tuple(self._disks.notices()),
+            notices=(*self._disks.notices(), *self._unseen_disks()),
             bans=_bans(cib, self._cluster_state.bars),
             tickets=_tickets(cib),
         )
@@ -353,6 +353,16 @@ class Reporter:
                     "runs there is fenced as soon as Kubernetes takes it out of its Services: restart the kubelet"
                 )
                 yield Finding("kubelet-silent", text, node=node)
+
+    def _unseen_disks(self) -> Iterator[Finding]:
+        for node in self._cluster.nodes:
+            if why := self._observations.host(node).unseen:
+                text = (
+                    f"the hamgrd on {node} cannot look at the kubelet's disks ({why}): it does not see one that is "
+                    "full or read-only, and a standby comes later after a reboot. Give it the group root (the chart's "
+                    "`lookAtDisks`), and the kubelet's directory as `kubernetes.kubelet-dir`"
+                )
+                yield Finding("disks-unseen", text, node=node)
 
     def _held_fencing(self) -> Iterator[Finding]:
         for node, why in self._held_fences.nodes.items():

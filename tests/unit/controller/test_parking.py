@@ -478,6 +478,42 @@ def test_nothing_waits_where_the_kubelet_has_leftovers_of_an_earlier_boot() -> N
     assert orders(world, pods, parking) == [("park", "n2")]
 
 
+def told(world: World, node: str, view: HostView) -> None:
+    """The node's hamgrd says how its machine is."""
+    world.observations.note([Change(f"hosts/{node}", Entry(view.to_json(), 1, 1))])
+
+
+def just_back(pods: Pods) -> tuple[World, Parking]:
+    """n2, which is to have the standby, was down a moment ago."""
+    world = at_rest("n3")
+    parking = parking_of(world, pods)
+    world.lose("n2")
+    world.settle()
+    parking.advance()
+    world.join("n2")
+    world.settle()
+    return world, parking
+
+
+@pytest.mark.parametrize("said", [None, {"unseen": "/var/lib/kubelet/plugins: Permission denied"}])
+def test_a_kubelet_is_given_time_to_tidy_up_where_its_hamgrd_has_not_looked(said: dict[str, Any] | None) -> None:
+    pods = Pods(n1=False)
+    world, parking = just_back(pods)
+    if said is not None:
+        told(world, "n2", HostView(**said))
+    assert orders(world, pods, parking) == []
+    world.time += 25.0
+    assert orders(world, pods, parking) == [("park", "n2")]
+
+
+def test_no_time_is_lost_once_its_hamgrd_has_found_nothing() -> None:
+    pods = Pods(n1=False)
+    world, parking = just_back(pods)
+    assert orders(world, pods, parking) == []
+    told(world, "n2", HostView())
+    assert orders(world, pods, parking) == [("park", "n2")]
+
+
 @pytest.mark.parametrize(
     ("wanted", "warm", "warming", "able", "stay"),
     [

@@ -12,6 +12,8 @@ from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.status.report import Reporter
 from hamgr.fencer.reasons import Reason, reason
+from hamgr.kube.host import HostView
+from hamgr.store.values import Change, Entry
 
 
 def document(world: World) -> StatusDoc:
@@ -136,3 +138,15 @@ def test_a_fence_that_is_forgotten_leaves_a_fenced_node_without_details() -> Non
     assert world.cluster_state.membership("n3") is MembershipState.FENCED
     assert (node(world, "n3").fenced_at, node(world, "n3").fenced_by) == ("", "")
     assert node(world, "n3").away != ""
+
+
+def test_a_hamgrd_that_cannot_look_at_its_disks_is_a_notice_and_no_warning() -> None:
+    world = World.at_rest()
+    before = document(world)
+    assert before.notices == ()
+    view = HostView().to_json() | {"unseen": "/var/lib/kubelet/plugins: Permission denied"}
+    world.observations.note([Change("hosts/n2", Entry(view, 1, 1))])
+    after = document(world)
+    assert [(notice.code, notice.node) for notice in after.notices] == [("disks-unseen", "n2")]
+    assert "Permission denied" in after.notices[0].text
+    assert after.findings == before.findings

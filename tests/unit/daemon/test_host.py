@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import errno
+import os
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fixtures.waiting import wait_until
 
 from hamgr.daemon.host import SILENCE_S, DiskWatch, HostReporter, KubeletWatch
 from hamgr.kube.host import DiskView, HostView, leftovers, mounted_volumes, room_needed
@@ -111,3 +115,36 @@ def test_what_is_wrong_is_told_when_it_changes_and_again_to_a_new_membership(tmp
         ("hosts/n1", 7, full),
         ("hosts/n1", 8, full),
     ]
+
+
+def told_by(disks: DiskWatch) -> HostView:
+    """What a hamgrd with that watch tells the others."""
+    told: list[Any] = []
+    store: Any = SimpleNamespace(transact=lambda puts: told.extend(puts.values()))
+    HostReporter(store, "n1", lambda: 7, KubeletWatch(""), disks, lambda: False)._look()
+    return HostView.from_json(told[0].value)
+
+
+@pytest.mark.parametrize("call", ["scandir", "statvfs"])
+def test_a_hamgrd_that_may_not_look_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, call: str) -> None:
+    """A kubelet's directories are root's, with mode 0750."""
+
+    def refuse(path: object) -> None:
+        raise PermissionError(errno.EACCES, "Permission denied", str(path))
+
+    (tmp_path / "mountinfo").write_text(table(f"{tmp_path}/pods/u1/volumes/kubernetes.io~csi/pv-1/mount"))
+    disks = DiskWatch(tmp_path / "mountinfo", tmp_path)
+    with monkeypatch.context() as patched:
+        patched.setattr(os, call, refuse)
+        wait_until(lambda: "Permission denied" in told_by(disks).unseen)
+    wait_until(lambda: told_by(disks) == HostView())
+
+
+def test_so_does_one_that_looks_where_no_kubelet_is(tmp_path: Path) -> None:
+    (tmp_path / "mountinfo").touch()
+    disks = DiskWatch(tmp_path / "mountinfo", tmp_path / "elsewhere")
+    wait_until(lambda: told_by(disks).unseen == f"{tmp_path}/elsewhere: No such file or directory")
+
+
+def test_the_entry_of_an_older_hamgrd_is_read() -> None:
+    assert HostView.from_json({"kubelet": "", "disks": {}, "leftovers": [], "blind": True}) == HostView(blind=True)
