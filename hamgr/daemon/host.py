@@ -6,19 +6,26 @@ import http.client
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import Future
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 import structlog
 
-from hamgr.kube.host import HostView, leftovers, look_at_disk, mounted_volumes
+from hamgr.daemon.errands import Errands
+from hamgr.kube.host import DiskView, HostView, leftovers, look_at_disk, mounted_volumes
 from hamgr.store.errors import StoreError
 from hamgr.store.membership import HOSTS
 from hamgr.store.store import Leased, Store
 
 _LOOK_S = 1.0
 _ANSWER_S = 2.0
+_PATIENCE_S = 0.5  # with a file system; what it says later counts at the next look
+_LIST_EACH = 10  # looks: a mount that fails leaves its directory, and does not show in the mount table
+_LEFTOVERS = "/leftovers"  # as no PersistentVolume is named
 SILENCE_S = 10.0
 """A kubelet that is restarted is back sooner."""
 
@@ -30,7 +37,9 @@ class KubeletWatch:
 
     def __init__(self, url: str, clock: Callable[[], float] = time.monotonic) -> None:
         """url: of its healthz; empty: it is not asked."""
-        self._url = url
+        parts = urlsplit(url)
+        self._url, self._path = url, parts.path
+        self._connection = http.client.HTTPConnection(parts.hostname or "127.0.0.1", parts.port, timeout=_ANSWER_S)
         self._clock = clock
         self._answered_at: float | None = None
 
@@ -39,61 +48,82 @@ class KubeletWatch:
         if not self._url:
             return ""
         began = self._clock()
-        if answers(self._url):
+        if self._answers():
             self._answered_at = began
         silent = self._answered_at is not None and self._clock() - self._answered_at >= SILENCE_S
         return "it does not answer the hamgrd beside it" if silent else ""
 
+    def close(self) -> None:
+        """Hang up; the next question dials again."""
+        self._connection.close()
 
-def answers(url: str) -> bool:
-    """Whether the kubelet says at its healthz that it is well. Never raises."""
-    parts = urlsplit(url)
-    connection = http.client.HTTPConnection(parts.hostname or "127.0.0.1", parts.port, timeout=_ANSWER_S)
-    try:
-        connection.request("GET", parts.path)
-        return connection.getresponse().status == http.client.OK
-    except (OSError, http.client.HTTPException):
-        return False
-    finally:
-        connection.close()
+    def _answers(self) -> bool:
+        """Whether the kubelet says at its healthz that it is well. Never raises."""
+        try:
+            self._connection.request("GET", self._path)
+            response = self._connection.getresponse()
+            response.read()
+        except (OSError, http.client.HTTPException):
+            self.close()
+            return False
+        return response.status == http.client.OK
 
 
 class DiskWatch:
-    """Looks at the disks in a thread of its own: a file system that hangs holds up nothing else."""
+    """Looks at the disks and for leftovers. A file system that hangs stays as it was seen last, and hides no other."""
 
     def __init__(self, mountinfo: Path, kubelet_dir: Path) -> None:
         self._mountinfo = mountinfo
         self._kubelet_dir = kubelet_dir
-        self._found = HostView(unseen="its first look has not ended")
-        self._thread: threading.Thread | None = None
+        self._errands = Errands("disks")
+        self._table = ""
+        self._looks: dict[str, Callable[[], Any]] = {}  # by PersistentVolume, for those in that table
+        self._disks: dict[str, DiskView] = {}
+        self._left: tuple[str, ...] = ()
+        self._unseen = {_LEFTOVERS: "its first look has not ended"}
+        self._lists_in = 0  # so many looks
 
     def found(self) -> HostView:
-        """Disks and leftovers as they were at the last look; the next look begins."""
-        if self._thread is None or not self._thread.is_alive():
-            self._thread = threading.Thread(target=self._look, name="disks", daemon=True)
-            self._thread.start()
-            self._thread.join(_LOOK_S / 2)
-        return self._found
-
-    def _look(self) -> None:
-        found, unseen = {}, ""
+        """Look: the disks that something is wrong with, and the leftovers. Takes `_PATIENCE_S` at most."""
         try:
-            table = self._mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
-            left = leftovers(self._kubelet_dir, table)
+            self._read_table()
         except OSError as error:
-            self._found = HostView(unseen=_why(error))
+            return HostView(unseen=_why(error))
+        calls = dict(self._looks)
+        self._lists_in -= 1
+        if self._lists_in <= 0 or self._left or _LEFTOVERS in self._unseen:
+            calls[_LEFTOVERS] = partial(leftovers, self._kubelet_dir, self._table)
+            self._lists_in = _LIST_EACH
+        for name, ended in self._errands.run(calls, _PATIENCE_S).items():
+            self._note(name, ended)
+        disks = {pv: view for pv, view in self._disks.items() if view.trouble}
+        return HostView(disks=disks, leftovers=self._left, unseen=min(self._unseen.values(), default=""))
+
+    def close(self) -> None:
+        """End its thread."""
+        self._errands.close()
+
+    def _read_table(self) -> None:
+        """Each time: a file system that an error makes read-only wakes no poll() of the table. Raises OSError."""
+        table = self._mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
+        if table == self._table:
             return
-        for pv, path, options in mounted_volumes(table):
-            try:
-                view = look_at_disk(path, options)
-            except PermissionError as error:
-                unseen = _why(error)
-            except OSError:  # unmounted meanwhile
-                continue
-            else:
-                if view.trouble:
-                    found[pv] = view
-        self._found = HostView(disks=found, leftovers=left, unseen=unseen)
+        self._table, self._lists_in = table, 0
+        self._looks = {pv: partial(look_at_disk, path, options) for pv, path, options in mounted_volumes(table)}
+        self._disks = {pv: view for pv, view in self._disks.items() if pv in self._looks}
+        self._unseen = {name: why for name, why in self._unseen.items() if name in (*self._looks, _LEFTOVERS)}
+
+    def _note(self, name: str, ended: Future[Any]) -> None:
+        self._unseen.pop(name, None)
+        self._disks.pop(name, None)
+        try:
+            if name == _LEFTOVERS:
+                self._left = ended.result()
+            elif name in self._looks:
+                self._disks[name] = ended.result()
+        except OSError as error:
+            if name == _LEFTOVERS or isinstance(error, PermissionError):  # else it was unmounted meanwhile
+                self._unseen[name] = _why(error)
 
 
 def _why(error: OSError) -> str:
@@ -141,9 +171,12 @@ class HostReporter:
             except Exception:
                 log.exception("host_look_failed")
             self._stop.wait(_LOOK_S)
+        self._kubelet.close()
+        self._disks.close()
 
     def _look(self) -> None:
-        self._tell(replace(self._disks.found(), kubelet=self._kubelet.trouble(), blind=self._blind()))
+        kubelet = self._kubelet.trouble()  # first: it may take seconds
+        self._tell(replace(self._disks.found(), kubelet=kubelet, blind=self._blind()))
 
     def _tell(self, view: HostView) -> None:
         """What is free on a full disk changes all the time: news is only which disks are in what trouble."""

@@ -7,7 +7,7 @@ by itself: it tells whoever judges an instance what is the matter with it.
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,7 @@ from hamgr.kube.mounts import mount_points, mounts_with_options
 from hamgr.kube.volumes import Volume
 
 _MIB = 1024 * 1024
-_DEAD = frozenset({"emergency_ro", "shutdown"})  # ext4, since Linux 6.15; before, it became an ordinary `ro`
+_DEAD = frozenset({"ro", "emergency_ro", "shutdown"})  # the last two are ext4's, since Linux 6.15
 _BOUND = "/volumes/kubernetes.io~csi/"
 
 
@@ -75,16 +75,16 @@ class HostView:
             raise ValueError(f"not a host's entry: {error}") from None
 
 
-def mounted_volumes(mountinfo: str) -> Iterator[tuple[str, str, frozenset[str]]]:
+def mounted_volumes(mountinfo: str) -> list[tuple[str, str, frozenset[str]]]:
     """Each PersistentVolume that a pod has mounted as a file system, where, and that file system's options; in the text
-    of a mountinfo file."""
-    seen = set()
+    of a mountinfo file. Where pods have a file system each, one that takes writes counts: the others are readers'."""
+    mounted: dict[str, tuple[str, str, frozenset[str]]] = {}
     for point, options in mounts_with_options(mountinfo):
         head, found, tail = point.partition(_BOUND)
         pv, _, rest = tail.partition("/")
-        if found and head and rest == "mount" and pv not in seen:
-            seen.add(pv)
-            yield pv, point, options
+        if found and head and rest == "mount" and (pv not in mounted or "ro" in mounted[pv][2]):
+            mounted[pv] = pv, point, options
+    return list(mounted.values())
 
 
 def leftovers(kubelet_dir: Path, mountinfo: str) -> tuple[str, ...]:
@@ -113,12 +113,13 @@ def _within(directory: Path) -> list[Path]:
 def look_at_disk(path: str, options: Collection[str] = ()) -> DiskView:
     """The file system that is mounted there. Raises OSError; may hang where a network file system does.
 
-    options: those that the mount table shows for it.
+    options: those that the mount table shows for it as a whole. They alone say that it is read-only: one mount of it
+    is so for a pod that only reads, or for us alone (systemd's ProtectSystem), while others write.
     """
     found = os.statvfs(path)
     size, free = found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
     no_inodes = found.f_files > 0 and found.f_favail == 0
-    read_only = bool(found.f_flag & os.ST_RDONLY) or not _DEAD.isdisjoint(options)
+    read_only = not _DEAD.isdisjoint(options)
     return DiskView(size, free, full=no_inodes or free < room_needed(size), read_only=read_only)
 
 

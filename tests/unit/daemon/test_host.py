@@ -6,13 +6,13 @@ import errno
 import os
 import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.waiting import wait_until
+from fixtures.waiting import eventually, wait_until
 
 from hamgr.daemon.host import SILENCE_S, DiskWatch, HostReporter, KubeletWatch
 from hamgr.kube.host import DiskView, HostView, leftovers, mounted_volumes, room_needed
@@ -25,10 +25,19 @@ class Healthz(BaseHTTPRequestHandler):
     """A kubelet's healthz; `code` is what it answers."""
 
     code = 200
+    connections = 0
+    protocol_version = "HTTP/1.1"
+
+    def setup(self) -> None:
+        Healthz.connections += 1
+        super().setup()
 
     def do_GET(self) -> None:
         self.send_response(self.code)
+        self.send_header("Content-Length", "2")
         self.end_headers()
+        self.wfile.write(b"ok")
+        self.close_connection = self.code != 200
 
     def log_message(self, *_: Any) -> None:
         """Nothing is written to the tests' output."""
@@ -36,8 +45,8 @@ class Healthz(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def kubelet() -> Iterator[str]:
-    Healthz.code = 200
-    with HTTPServer(("127.0.0.1", 0), Healthz) as server:
+    Healthz.code, Healthz.connections = 200, 0
+    with ThreadingHTTPServer(("127.0.0.1", 0), Healthz) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         yield f"http://127.0.0.1:{server.server_port}/healthz"
         server.shutdown()
@@ -53,7 +62,15 @@ def test_a_kubelet_is_given_time_for_a_restart(kubelet: str) -> None:
     now[0] += 1
     assert watch.trouble() == "it does not answer the hamgrd beside it"
     Healthz.code = 200
-    assert watch.trouble() == ""
+    wait_until(lambda: watch.trouble() == "")
+    watch.close()
+
+
+def test_a_kubelet_is_asked_on_one_connection(kubelet: str) -> None:
+    watch = KubeletWatch(kubelet)
+    assert [watch.trouble() for _ in range(3)] == [""] * 3
+    assert Healthz.connections == 1
+    watch.close()
 
 
 @pytest.mark.parametrize("url", ["", "http://127.0.0.1:1/healthz"])
@@ -148,3 +165,104 @@ def test_so_does_one_that_looks_where_no_kubelet_is(tmp_path: Path) -> None:
 
 def test_the_entry_of_an_older_hamgrd_is_read() -> None:
     assert HostView.from_json({"kubelet": "", "disks": {}, "leftovers": [], "blind": True}) == HostView(blind=True)
+
+
+class Machine:
+    """Full disks below a kubelet's directory, and who has looked at which."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        self.hanging: set[str] = set()
+        self.thawed = threading.Event()
+        self.looks: list[tuple[str, threading.Thread]] = []
+        self.free = 0
+        self.watch = DiskWatch(root / "mountinfo", root)
+
+    def mount(self, *mounts: tuple[str, str, str]) -> None:
+        """Each is a PersistentVolume, the options of that mount, and those of its file system."""
+        lines = (
+            f"1 2 7:0 / {self.root}/pods/{own}{n}/volumes/kubernetes.io~csi/{pv}/mount {own} - ext4 /dev/sda {whole}\n"
+            for n, (pv, own, whole) in enumerate(mounts)
+        )
+        (self.root / "mountinfo").write_text("".join(lines))
+
+    def statvfs(self, path: str) -> SimpleNamespace:
+        pv = Path(path).parent.name
+        self.looks.append((pv, threading.current_thread()))
+        if pv in self.hanging:
+            self.thawed.wait()
+        flag = os.ST_RDONLY if "/pods/ro" in path else 0
+        return SimpleNamespace(f_blocks=GIB, f_frsize=1, f_bavail=self.free, f_files=0, f_flag=flag)
+
+
+@pytest.fixture
+def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Machine]:
+    made = Machine(tmp_path)
+    monkeypatch.setattr(os, "statvfs", made.statvfs)
+    yield made
+    made.thawed.set()
+    made.watch.close()
+
+
+def test_disks_that_hang_hide_no_other_and_are_asked_once(machine: Machine) -> None:
+    machine.hanging = {"nfs-1", "nfs-2"}
+    machine.mount(("nfs-1", "rw", "rw"), ("nfs-2", "rw", "rw"), ("pv-1", "rw", "rw"))
+    wait_until(lambda: "pv-1" in machine.watch.found().disks)
+    machine.free = GIB
+    wait_until(lambda: machine.watch.found() == HostView())
+    assert sorted(pv for pv, _ in machine.looks if pv != "pv-1") == ["nfs-1", "nfs-2"]
+    machine.free = 0
+    machine.thawed.set()
+    wait_until(lambda: len(machine.watch.found().disks) == 3)
+
+
+def test_a_disk_that_hangs_stays_as_it_was_seen_last(machine: Machine) -> None:
+    machine.mount(("pv-1", "rw", "rw"))
+    wait_until(lambda: "pv-1" in machine.watch.found().disks)
+    machine.hanging = {"pv-1"}
+    assert ["pv-1" in machine.watch.found().disks for _ in range(2)] == [True, True]
+    machine.mount()
+    wait_until(lambda: machine.watch.found() == HostView())
+
+
+@pytest.mark.parametrize(
+    ("mounts", "read_only"),
+    [
+        ([("ro", "rw"), ("rw", "rw")], False),  # a reader beside the writer
+        ([("ro", "ro"), ("rw", "rw")], False),  # the same where each pod mounts for itself, as with NFS
+        ([("ro", "rw")], False),  # systemd's ProtectSystem has made all that was mounted before read-only, for us
+        ([("rw", "ro")], True),
+        ([("ro", "rw,emergency_ro")], True),
+    ],
+)
+def test_read_only_is_a_file_system_and_not_one_mount_of_it(
+    machine: Machine, mounts: list[tuple[str, str]], read_only: bool
+) -> None:
+    machine.mount(*(("pv-1", *options) for options in mounts))
+    assert eventually(lambda: machine.watch.found().disks, "it is full")["pv-1"].read_only is read_only
+
+
+def test_where_nothing_changes_one_thread_looks_and_lists_seldom(
+    machine: Machine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listed: list[str] = []
+    monkeypatch.setattr("hamgr.daemon.host._PATIENCE_S", 60.0)
+    monkeypatch.setattr("hamgr.daemon.host.leftovers", lambda _dir, text: listed.append(text) or ())
+    machine.mount(("pv-1", "rw", "rw"))
+    for _ in range(5):
+        machine.watch.found()
+    assert (len(machine.looks), len({thread for _, thread in machine.looks}), len(listed)) == (5, 1, 1)
+    machine.mount()
+    machine.watch.found()
+    assert len(listed) == 2
+
+
+def test_leftovers_come_and_go_without_a_change_of_the_mounts(machine: Machine) -> None:
+    machine.mount()
+    wait_until(lambda: machine.watch.found() == HostView())
+    data = machine.root / "plugins/kubernetes.io/csi/disk.test/x/vol_data.json"
+    data.parent.mkdir(parents=True)
+    data.touch()
+    wait_until(lambda: machine.watch.found().leftovers == ("disk.test/x",))
+    data.unlink()
+    wait_until(lambda: machine.watch.found() == HostView())
