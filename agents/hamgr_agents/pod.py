@@ -147,11 +147,13 @@ ACTIONS = (
 @dataclass
 class _Begun:
     """What a start has come to. made: UIDs of the pods that it has created. full: which disk is, for a pod that had to
-    go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds."""
+    go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
+    last_resort: the node was chosen though its kubelet does not work, so no other can have it."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
     crashed_at: float = 0.0
+    last_resort: bool = False
 
 
 class Turns:
@@ -215,7 +217,7 @@ class PodAgent(Agent):
     def start(self, ctx: ActionContext) -> ActionResult:
         """OK once the pod on this node is ready: a new one, the one that was parked there, or one that runs."""
 
-        begun = _Begun()
+        begun = _Begun(last_resort=bool(_no_kubelet(ctx)))
 
         def step() -> ActionResult | str:
             wanted = self._wanted_or_why_not(ctx)
@@ -283,7 +285,10 @@ class PodAgent(Agent):
                 if (rival := self._rival(ctx, pod)) is not None:
                     return self._beside(name, rival)
                 self._adopt(ctx, pod)
+            begun.last_resort = False  # a standby's node was chosen before that was known
         judged = judge_pod(_unmarked(pod))
+        if judged.state is not PodState.READY and not begun.last_resort and (why := _no_kubelet(ctx)):
+            return ActionResult(Ocf.ERR_GENERIC, f"{judged.why}, and {why}")
         if judged.restarts and (why := self._why_it_crashes(ctx, pod, judged, begun)):
             return why
         return self._progress(ctx, pod, judged)
@@ -561,11 +566,12 @@ class PodAgent(Agent):
 
     def _why_no_end(self, ctx: ActionContext, pod: Obj, hangs: bool) -> str:
         """Why it is no use to wait for a pod's end: the stop fails then, and its node is fenced. Empty: it may come."""
-        if not has_run(pod) or has_ended(pod):
+        if is_unbound(pod) or has_ended(pod):
             return ""
-        if kubelet := ctx.host(ctx.node).kubelet:
-            return f"the kubelet of {ctx.node} does not work: {kubelet}"
-        return "its processes do not end, as when they wait for a disk that does not answer" if hangs else ""
+        if why := _no_kubelet(ctx):  # also where nothing has begun by its last report: it may have since, or yet
+            return why
+        is_stuck = hangs and has_run(pod)
+        return "its processes do not end, as when they wait for a disk that does not answer" if is_stuck else ""
 
     def _namespace_by_labels(self, ctx: ActionContext) -> str | None:
         """Where the pod is of a resource whose definition is neither configured nor on record; None: nowhere."""
@@ -679,6 +685,12 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _no_kubelet(ctx: ActionContext) -> str:
+    """That the node's kubelet starts and stops nothing, and why; empty: nothing is known against it."""
+    why = ctx.host(ctx.node).kubelet
+    return f"the kubelet of {ctx.node} does not work: {why}" if why else ""
 
 
 def _no_connection(ctx: ActionContext, pod: Obj) -> str:

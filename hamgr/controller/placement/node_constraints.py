@@ -1,9 +1,9 @@
 """Where resources are not started for the time being: what the leader has seen in Kubernetes, as locations of its own.
 
-A resource that waits for an object is started nowhere before that is there; a cordoned node is not started on while
-another can. They are recorded, so that the next leader and `hamgr simulate --live` see the same, and they hold for
-starts alone: an instance that runs well stays where it is. Only the promoted role leaves a cordoned node, which is
-how `kubectl drain` begins. Pure.
+A resource that waits for an object is started nowhere before that is there; a cordoned node, or one whose kubelet
+does not work, is not started on while another can. They are recorded, so that the next leader and
+`hamgr simulate --live` see the same, and they hold for starts alone: an instance that runs well stays where it is.
+Only the promoted role leaves a cordoned node, which is how `kubectl drain` begins. Pure.
 """
 
 from __future__ import annotations
@@ -31,7 +31,9 @@ SHARED = "shared"  # its disk is another resource's
 CORDONED = "cordoned"
 TAINTED = "tainted"
 ABSENT = "absent"
-_SOFT = (CORDONED, TAINTED, ABSENT)
+NO_KUBELET = "no-kubelet"
+_KEPT_OFF = (CORDONED, TAINTED, ABSENT)
+_SOFT = (*_KEPT_OFF, NO_KUBELET)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 _KEEPS_OFF = ("NoSchedule", "NoExecute")
@@ -40,6 +42,7 @@ _NOT_ASKED = (
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
 )  # those hamgr judges itself
+_SERVES = (0, 8, 190, 191)  # running and promoted, also with something the matter that no move would cure
 _UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent", "notify")
 
 
@@ -126,6 +129,17 @@ def node_rules(
     return tuple(sorted(found, key=lambda rule: rule.id))
 
 
+def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
+    """A rule for each resource that has pods, and each of these nodes, whose kubelets do not work."""
+    with_pods = tolerations_of(cib) if nodes else {}
+    return tuple(
+        NodeRule(NO_KUBELET, top.id, node, f"node {node} has no kubelet that works")
+        for node in sorted(nodes)
+        for top in cib.resources
+        if any(leaf.id in with_pods for leaf in _leaves(top))
+    )
+
+
 def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
     """What the pod template of each primitive that has one tolerates; one that Kubernetes holds is taken to tolerate
     nothing, which costs no more than a place on a tainted node."""
@@ -149,19 +163,26 @@ def _written_tolerations(template: str) -> tuple[Any, ...]:
 
 
 def while_another_can(cib: Cib, rules: Sequence[NodeRule], now: datetime | int) -> tuple[NodeRule, ...]:
-    """Of the rules those in force: a resource that could run nowhere else may use a cordoned node. Asks the scheduler.
+    """Of the rules those in force: a resource that could run nowhere else may use a cordoned node, and last of all
+    wait for a kubelet. Asks the scheduler.
 
     cib: without any of the rules.
     """
-    soft = {rule.resource for rule in rules if rule.code in _SOFT}
+    left = _lifted(cib, rules, _KEPT_OFF, now)
+    return _lifted(cib, left, _SOFT, now) if any(rule.code == NO_KUBELET for rule in left) else left
+
+
+def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: datetime | int) -> tuple[NodeRule, ...]:
+    """The rules without those of these codes that alone leave a resource without a node."""
+    soft = {rule.resource for rule in rules if rule.code in codes}
     if not soft:
         return tuple(rules)
     starved = soft & _without_node(located(cib, rules), now)
     if not starved:
         return tuple(rules)
-    fewer = tuple(rule for rule in rules if rule.code not in _SOFT or rule.resource not in starved)
+    fewer = tuple(rule for rule in rules if rule.code not in codes or rule.resource not in starved)
     freed = starved - _without_node(located(cib, fewer), now)
-    return tuple(rule for rule in rules if rule.code not in _SOFT or rule.resource not in freed)
+    return tuple(rule for rule in rules if rule.code not in codes or rule.resource not in freed)
 
 
 def _without_node(cib: Cib, now: datetime | int) -> set[str]:
@@ -220,7 +241,7 @@ def _newest(ops: Sequence[OpRecord]) -> OpRecord | None:
 
 
 def _is_fine(op: OpRecord) -> bool:
-    return op.op_status == history.PENDING or (op.op_status == history.DONE and op.rc in (0, 8))
+    return op.op_status == history.PENDING or (op.op_status == history.DONE and op.rc in _SERVES)
 
 
 def _is_failure(op: OpRecord) -> bool:

@@ -7,12 +7,16 @@ from typing import Any
 
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
+from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import node_rules, tolerations_of, while_another_can
+from hamgr.controller.placement.node_constraints import kubelet_rules, node_rules, tolerations_of, while_another_can
 
 
 class StartRules:
-    """What waits, who would write to another's disk, cordons and taints. Used by the control thread alone."""
+    """What waits, who would write to another's disk, cordons, taints and dead kubelets.
+
+    Used by the control thread alone.
+    """
 
     def __init__(self, parts: Parts, disks: Disks, waiting: Waiting) -> None:
         self._cluster = parts.cluster
@@ -23,22 +27,37 @@ class StartRules:
         self._waiting = waiting
         self._disks = disks
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
+        self._no_kubelet: set[str] = set()
 
     def look_at_nodes(self) -> None:
-        """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object."""
+        """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
+        kubelet has ceased to work, or works again."""
         seen = {name: (obj.get("spec") or {}) for name, obj in self._node_objects().items()}
         kept_off = {name: (bool(spec.get("unschedulable")), spec.get("taints")) for name, spec in seen.items()}
         if self._kept_off is not None and kept_off != self._kept_off:
             why = "nodes were cordoned, tainted or deleted in Kubernetes, or are not any more"
             self._transitions.reschedule(why)
         self._kept_off = kept_off
+        no_kubelet = self._without_kubelet()
+        for node in sorted(no_kubelet ^ self._no_kubelet):
+            if self._is_up(node):  # else what has become of the node is the news
+                how = "does not work" if node in no_kubelet else "works again"
+                self._transitions.reschedule(f"the kubelet of {node} {how}")
+        self._no_kubelet = no_kubelet
 
     def settle(self) -> None:
         """Put on record where resources are not started for the time being."""
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
+        kept_off += kubelet_rules(cib, self._without_kubelet())
         rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
         self._cluster_state.set_rules(while_another_can(cib, rules, int(self._now())))
+
+    def _without_kubelet(self) -> set[str]:
+        return {node for node in self._cluster.nodes if self._is_up(node) and self._observations.host(node).kubelet}
+
+    def _is_up(self, node: str) -> bool:
+        return self._cluster_state.membership(node) in UP
 
     def _node_objects(self) -> dict[str, Mapping[str, Any]]:
         found = ((name, self._observations.node_object(name)) for name in self._cluster.nodes)

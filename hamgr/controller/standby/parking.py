@@ -73,10 +73,10 @@ def successors(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction]:
 
 
 def is_warm(pod: Mapping[str, Any], cache: Cache, host: HostView) -> bool:
-    """Whether a parked pod would start as soon as its disk is attached: its kubelet has reported the disk in use, and
-    has nothing left of an earlier mount. host: how its node's machine is."""
+    """Whether a parked pod would start as soon as its disk is attached: its kubelet works, has reported the disk in
+    use, and has nothing left of an earlier mount. host: how its node's machine is."""
     node = cache.get(NODE, node_of(pod))
-    if node is None or is_terminating(pod):
+    if node is None or is_terminating(pod) or host.kubelet:
         return False
     reported = in_use(node)
     disks = list(_disks(pod, cache))
@@ -265,7 +265,7 @@ class Parking:
             self._wanted[primitive.id] = wanted.node
         parked, warm = {node_of(pod) for pod in pods if is_parked(pod)}, self._warm(pods, cache)
         staying = {node_of(pod) for pod in pods if is_parked(pod) and not is_terminating(pod)}
-        warming = [node for node in sorted(staying.difference(warm)) if self._is_up(node)]
+        warming = [node for node in sorted(staying.difference(warm)) if self._may_warm(node)]
         able = wanted is not None and self._could_mount(wanted.node, pods, cache)
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
         (self._doubled.add if len(stay) > 1 else self._doubled.discard)(primitive.id)
@@ -282,14 +282,15 @@ class Parking:
             known = self._successors[node, ruled] = cib, successors(cib, node, self._cluster.time())
         return known[1]
 
-    def _is_up(self, node: str) -> bool:
-        return self._cluster_state.membership(node) in UP
+    def _may_warm(self, node: str) -> bool:
+        return self._cluster_state.membership(node) in UP and not self._observations.host(node).kubelet
 
     def _could_mount(self, node: str, pods: Iterable[Obj], cache: Cache) -> bool:
-        """Whether a pod that is parked on the node now would get its disk at once later on: nothing is left there of a
-        mount before the machine went down. Where no hamgrd can tell, the kubelet is given time to tidy up."""
+        """Whether a pod that is parked on the node now would get its disk at once later on: its kubelet works, and
+        nothing is left there of a mount before the machine went down. Where no hamgrd can tell, the kubelet is given
+        time to tidy up."""
         is_just_back = self._clock() - self._down_at.get(node, float("-inf")) < _TIDY_S
-        if is_just_back and not self._observations.has_looked(node):
+        if self._observations.host(node).kubelet or (is_just_back and not self._observations.has_looked(node)):
             return False
         disks = [disk for pod in pods for disk in _disks(pod, cache)]
         return all(disk is None or self._observations.host(node).may_mount(disk) for disk in disks)

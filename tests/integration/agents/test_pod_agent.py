@@ -22,6 +22,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Conflict, Forbidden, Invalid, KubeError
 from hamgr.kube.gateway import Kube
+from hamgr.kube.host import HostView
 from hamgr.kube.nodes import boot_id as boot_id_of
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC, SECRET, VOLUME_ATTACHMENT, Kind, Obj, annotations_of, uid_of
 from hamgr.kube.pods import bind, find, is_parked, is_ready
@@ -713,6 +714,38 @@ def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Cont
     assert uid_of(active) == uid_of(standby)
     assert "hamgr.io/parked" not in annotations_of(active)
     assert [(a.node, a.attached) for a in attachments(world.kube, volume)] == [("n2", True)]
+
+
+def test_a_start_and_its_stop_do_not_wait_for_a_kubelet_that_has_died(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    """Nor does the stop say OK: a kubelet that comes back would start the pod."""
+    world.script.dead.add("n1")
+
+    def host(_node: str) -> HostView:
+        return HostView("" if gone(world.kube, "db-n1") else "it hangs")
+
+    for action in ("start", "stop"):
+        result = agent.perform(action, replace(context("db", "n1", template=PLAIN), host=host))
+        assert (result.rc, result.waiting) == (Ocf.ERR_GENERIC, False)
+        assert "the kubelet of n1 does not work: it hangs" in result.reason
+
+
+def test_nor_does_the_start_of_a_standby(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
+    world.add_volume("data")
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    world.script.dead.add("n2")
+    assert agent.perform("park", context("db", "n2", template=WITH_DISK)).rc is Ocf.OK
+    assert agent.perform("stop", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    there = replace(context("db", "n2", template=WITH_DISK), host=lambda _node: HostView("it hangs"))
+    assert "the kubelet of n2 does not work" in agent.perform("start", there).reason
+
+
+def test_a_start_on_the_last_node_that_is_left_waits_for_its_kubelet(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    there = replace(context("db", "n1", template=PLAIN), host=lambda _node: HostView("it hangs"))
+    assert agent.perform("start", there).rc is Ocf.OK
 
 
 def test_a_parked_pod_that_got_the_volume_counts_as_running(

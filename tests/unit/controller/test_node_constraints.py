@@ -13,6 +13,7 @@ from hamgr.cib.model import Location
 from hamgr.controller.placement.node_constraints import (
     NodeRule,
     is_ours,
+    kubelet_rules,
     located,
     node_rules,
     tolerations_of,
@@ -164,3 +165,11 @@ def test_rules_are_recorded_for_the_next_leader() -> None:
     world.lead()
     assert world.cluster_state.rules == (RULE,)
     assert history.fail_counts(world.cluster_state.state("n1")) == {}
+
+
+def test_a_cordoned_node_is_used_before_one_whose_kubelet_does_not_work() -> None:
+    cib = World(FILE).cluster.cib(ruled=False)
+    cib = replace(cib, node_states=World.at_rest("cluster: test\nnodes: [n1, n2, n3]\n").cluster.cib().node_states)
+    dead = kubelet_rules(cib, ["n2", "n3"])
+    assert while_another_can(cib, (RULE, *dead), 0) == dead
+    assert while_another_can(cib, kubelet_rules(cib, NODES), 0) == ()

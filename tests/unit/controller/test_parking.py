@@ -30,6 +30,8 @@ constraints:
 
 
 MONITORED = "mount_path: /data}, operations: {monitor: {interval: 10s, on-fail: stop}}"
+THEN_N2 = FILE + "  - location: {resource: db, node: n2, score: 20}\n"
+DEAD = HostView(kubelet="it does not answer the hamgrd beside it")
 LABELS = {"hamgr.io/cluster": "test", "hamgr.io/resource": "db"}
 
 
@@ -512,6 +514,49 @@ def test_no_time_is_lost_once_its_hamgrd_has_found_nothing() -> None:
     assert orders(world, pods, parking) == []
     told(world, "n2", HostView())
     assert orders(world, pods, parking) == [("park", "n2")]
+
+
+def test_a_standby_whose_kubelet_does_not_work_is_none_and_is_made_elsewhere() -> None:
+    world, pods = at_rest(text=THEN_N2), Pods(n1=False, n2=True)
+    pods.in_use["n2"] = [IN_USE]
+    parking = parking_of(world, pods)
+    assert (parking.standby_of("db"), orders(world, pods, parking)) == ("n2", [])
+    told(world, "n2", DEAD)
+    assert parking.standby_of("db") == ""
+    world.settle()
+    assert orders(world, pods, parking) == [("unpark", "n2"), ("park", "n3")]
+
+
+def test_nothing_is_parked_for_a_kubelet_that_does_not_work_though_no_other_node_is_left() -> None:
+    world = at_rest("n3")
+    told(world, "n2", DEAD)
+    world.settle()
+    assert orders(world, Pods(n1=False)) == []
+
+
+@pytest.mark.parametrize(("standby", "there"), [((), "n3"), (("n3",), "n2")])
+def test_it_starts_where_the_kubelet_does_not_work_only_when_no_other_node_can(
+    standby: tuple[str, ...], there: str
+) -> None:
+    world = at_rest(*standby, text=THEN_N2)
+    told(world, "n2", DEAD)
+    world.lose("n1")
+    world.settle()
+    assert world.where("db") == [there]
+
+
+@pytest.mark.parametrize("rc", [0, 190])
+def test_what_serves_stays_where_the_kubelet_does_not_work(rc: int) -> None:
+    """Also with a full disk: its stop could only end in a fence."""
+    world = at_rest(text=FILE.replace("mount_path: /data}", MONITORED))
+    world.report(next(iter(world.executor.monitors.values())), rc)
+    told(world, "n1", DEAD)
+    world.settle()
+    assert world.where("db") == ["n1"]
+    assert [rule.node for rule in world.cluster_state.rules] == ["n1"]
+    told(world, "n1", HostView())
+    world.settle()
+    assert not world.cluster_state.rules
 
 
 @pytest.mark.parametrize(
