@@ -53,6 +53,7 @@ from hamgr.kube.pods import (
     find,
     grace_of,
     has_ended,
+    has_ended_by_itself,
     has_run,
     is_ours,
     is_over,
@@ -453,6 +454,7 @@ class PodAgent(Agent):
         """OK: ready, or in trouble for less than ``restart_grace``. NOT_RUNNING: absent or ending. More: `Patience`.
 
         A probe's NOT_RUNNING lets the resource start elsewhere without a stop here: not while something may be left.
+        A recurring monitor's says that the pod was taken away: one that has ended by itself has failed.
         """
         try:
             pod = self._our_pod(ctx)
@@ -467,7 +469,8 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, why)
         if pod is None or judged.state in (PodState.TERMINATING, PodState.ENDED, PodState.PARKED):
             self._patience.forget(ctx)
-            return ActionResult(Ocf.NOT_RUNNING, judged.why)
+            crashed = pod is not None and ctx.interval_ms and has_ended_by_itself(pod)
+            return ActionResult(Ocf.ERR_GENERIC if crashed else Ocf.NOT_RUNNING, judged.why)
         if not ctx.interval_ms and self._has_come_alive_outdated(ctx, pod):
             why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
             return ActionResult(Ocf.ERR_GENERIC, why)

@@ -121,6 +121,12 @@ def is_rejected(pod: Mapping[str, Any]) -> bool:
     return status.get("phase") == "Failed" and bool(status.get("reason")) and not has_run(pod) and has_ended(pod)
 
 
+def has_ended_by_itself(pod: Mapping[str, Any]) -> bool:
+    """Whether its containers have ended and are not restarted (`restartPolicy`), and nobody has made them end: a
+    kubelet that evicts, rejects or shuts down gives a reason."""
+    return has_ended(pod) and not is_terminating(pod) and not pod["status"].get("reason")
+
+
 def _ended(pod: Mapping[str, Any]) -> str:
     status = pod["status"]
     reason, message = str(status.get("reason") or ""), str(status.get("message") or "")

@@ -12,6 +12,7 @@ from hamgr.cib.model import NodeState
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.cluster_state import ClusterState
+from hamgr.executor.ocf import Ocf
 from hamgr.scheduler.transition import Transition
 
 log = structlog.get_logger(__name__)
@@ -29,8 +30,11 @@ class StandbyPreference:
     def prefer_standby(self, resource: str, node: str) -> None:
         """An instance has failed: where a standby waits with everything but the disk, it is back sooner than in place,
         where it would cost the standby besides. Unless it would be moved back from there, which costs a second outage;
-        or has failed there as well: what is wrong with the application itself must not have it tour all nodes."""
-        self._draw([(resource, node)])
+        or has broken down by itself both here and there: what is wrong with the application must not have it tour all
+        nodes. A pod that was deleted or evicted says nothing against the application."""
+        standby = self._standby_of(resource)
+        if standby and not all(_broke_down(self._cluster_state.state(each), resource) for each in (node, standby)):
+            self._draw([(resource, node)])
 
     def prefer_standbys(self, transition: Transition) -> bool:
         """Have what is lost with a node taken over where a standby waits, as `prefer_standby`. Whether that changes
@@ -51,7 +55,7 @@ class StandbyPreference:
             if not waiting or waiting == node or waiting in down:
                 continue
             state = self._cluster_state.state(waiting)
-            if history.fail_counts(state).get(resource) or preference_rule.is_marked(state, resource):
+            if preference_rule.is_marked(state, resource):
                 continue
             before.setdefault(waiting, state)
             drawn[resource] = waiting
@@ -73,3 +77,10 @@ class StandbyPreference:
         for node in self._cluster_state.memberships:
             if preference_rule.is_marked(self._cluster_state.state(node), resource):
                 self._cluster_state.update(node, partial(preference_rule.unmark, resource=resource))
+
+
+def _broke_down(state: NodeState, resource: str) -> bool:
+    """Whether a resource has a fail count on the node, and its last failure was more than that it was found gone."""
+    failure = f"{resource}_last_failure_0"
+    was_gone = any(op.id == failure and op.rc == Ocf.NOT_RUNNING for entry in state.resources for op in entry.ops)
+    return bool(history.fail_counts(state).get(resource)) and not was_gone

@@ -566,6 +566,21 @@ def test_what_happened_while_nobody_watched_is_not_trusted(
         fresh.stop()
 
 
+@pytest.mark.parametrize(("reason", "rc"), [("", Ocf.ERR_GENERIC), ("Evicted", Ocf.NOT_RUNNING)])
+def test_a_pod_that_has_ended_by_itself_has_failed_and_was_not_taken_away(
+    world: ScriptedCluster, context: Context, agent: PodAgent, reason: str, rc: Ocf
+) -> None:
+    """With `restartPolicy: Never` that is how an application keeps crashing."""
+    probe = context("db", "n1", template=PLAIN)
+    assert agent.perform("start", probe).rc is Ocf.OK
+    world.script.dead.add("n1")
+    ended = [{"name": "main", "state": {"running": None, "terminated": {"exitCode": 1}}}]
+    status = {"phase": "Failed", "reason": reason, "conditions": [], "containerStatuses": ended}
+    world.kube.patch_merge(f"{POD.path('db-n1', 'default')}/status", {"status": status})
+    wait_until(lambda: agent.perform("monitor", probe).rc is Ocf.NOT_RUNNING)
+    assert agent.perform("monitor", replace(probe, interval_ms=1000)).rc is rc
+
+
 def test_a_restart_in_place_is_left_to_the_kubelet(
     world: ScriptedCluster, context: Context, agent: PodAgent, cache: Cache
 ) -> None:

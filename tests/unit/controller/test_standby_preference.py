@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from fixtures.leader_world import FILE, NODES, World
 
+from hamgr.cib.history import set_attributes
 from hamgr.controller.placement.preference_rule import mark
 from hamgr.controller.standby.preference import StandbyPreference
 
@@ -82,3 +83,41 @@ def test_a_mark_is_taken_back_with_its_resource_alone() -> None:
     standby_preference.prefer_standby("db", node)
     standby_preference.forget_standbys()
     assert marked(world) == []
+
+
+GONE, CRASHED = 7, 1  # what a monitor says of a pod that was deleted, and of one that keeps crashing
+
+
+def fails(world: World, rc: int, standby: str) -> str:
+    """The database fails while a standby waits on that node; where it runs afterwards."""
+    (node,) = world.where("db")
+    world.standby_of = lambda resource: standby if resource == "db" else ""
+    world.truth.discard(("db", node))
+    world.report(next(op for op in world.executor.monitors.values() if op.name == "db"), rc)
+    world.settle()
+    (node,) = world.where("db")
+    return node
+
+
+@pytest.mark.parametrize(
+    ("first", "then", "goes_back"),
+    [(GONE, GONE, True), (CRASHED, GONE, True), (GONE, CRASHED, True), (CRASHED, CRASHED, False)],
+)
+def test_only_what_fails_by_itself_on_both_nodes_does_without_its_standby(
+    first: int, then: int, goes_back: bool
+) -> None:
+    world, node = World.serving()
+    other = next(name for name in NODES if name != node)
+    assert fails(world, first, other) == other
+    assert fails(world, then, node) == (node if goes_back else other)
+
+
+@pytest.mark.parametrize("which", [0, 1])
+def test_what_is_lost_with_its_node_goes_to_its_standby_though_it_has_crashed_there(which: int) -> None:
+    world, node = World.serving()
+    standby = [name for name in NODES if name != node][which]
+    world.cluster_state.update(standby, lambda state: set_attributes(state, {"fail-count-db#monitor_10000": "1"}))
+    world.standby_of = lambda resource: standby if resource == "db" else ""
+    world.lose(node)
+    world.settle()
+    assert world.where("db") == [standby]
