@@ -22,6 +22,7 @@ from hamgr_sandbox.controllers.events import timestamp
 from hamgr_sandbox.controllers.objects import quantity
 from hamgr_sandbox.disks import DRIVER, DiskError, DiskStore
 from hamgr_sandbox.provisioner import Provisioner
+from hamgr_sandbox.snapshotter import Snapshotter
 
 log = logging.getLogger(__name__)
 
@@ -242,13 +243,14 @@ async def _first_of(event: asyncio.Event, seconds: float) -> None:
 
 
 async def serve(kubeconfig: Path | None, disks: Path, latencies: Latencies) -> None:
-    """Run attacher and provisioner over the store in ``disks`` until cancelled. Raises KubeconfigError, DiskError."""
+    """Run the driver's parts over the store in ``disks`` until cancelled. Raises KubeconfigError, DiskError."""
     store = DiskStore(disks)
     # Each operation that hangs in the storage holds a thread; they must not keep the other disks waiting.
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_STORAGE_THREADS))
     async with Client.from_kubeconfig(kubeconfig) as client, asyncio.TaskGroup() as group:
         group.create_task(Attacher(client, store, latencies, lambda: read_faults(disks)).run())
         group.create_task(Provisioner(client, store).run())
+        group.create_task(Snapshotter(client, store).run())
 
 
 def main() -> int:

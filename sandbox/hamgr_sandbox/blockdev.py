@@ -15,7 +15,7 @@ import stat
 import struct
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 _LOOP_CONFIGURE = 0x4C0A
@@ -185,6 +185,18 @@ def unstall(device: str) -> None:
     if is_mounted(device):
         with superblock(device) as directory:
             _thaw(directory)
+
+
+@contextmanager
+def at_rest(device: str) -> Iterator[None]:
+    """Have all that was written on the device, and nothing more meanwhile. One that is stalled stays so."""
+    with ExitStack() as held:
+        if is_mounted(device):
+            directory = held.enter_context(superblock(device))
+            with suppress(OSError):  # it is frozen already (EBUSY), or shut down (EIO)
+                fcntl.ioctl(directory, _FIFREEZE, 0)
+                held.callback(_thaw, directory)
+        yield
 
 
 def fill(device: str) -> None:

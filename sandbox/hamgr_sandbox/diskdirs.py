@@ -8,7 +8,8 @@ import fcntl
 import os
 import signal
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 _KILL_TIMEOUT_S = 10.0
@@ -40,10 +41,25 @@ def unplug(home: Path, device: Path) -> None:
     while users := users_of(parked):
         if time.monotonic() > deadline:
             raise TimeoutError(f"processes {users} still hold files in {parked} and do not die")
-        for pid in users:
-            with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        _signal(users, signal.SIGKILL)
         time.sleep(_POLL_S)
+
+
+@contextmanager
+def at_rest(directory: Path) -> Iterator[None]:
+    """Hold whoever has something of the directory open meanwhile."""
+    users = users_of(directory)
+    try:
+        _signal(users, signal.SIGSTOP)
+        yield
+    finally:
+        _signal(users, signal.SIGCONT)
+
+
+def _signal(pids: list[int], number: signal.Signals) -> None:
+    for pid in pids:
+        with suppress(ProcessLookupError):
+            os.kill(pid, number)
 
 
 def stage(device: Path, path: Path, mounts: Path) -> None:

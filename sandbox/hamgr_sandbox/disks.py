@@ -10,8 +10,9 @@ import hashlib
 import json
 import os
 import re
+import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Protocol
@@ -57,6 +58,7 @@ class Backend(Protocol):
     """How a disk is made of this machine's means. `home` is the disk's own directory, `device` what `plug` returned."""
 
     def create(self, home: Path, size_bytes: int) -> None: ...
+    def copy(self, home: Path, device: str | None, target: Path) -> None: ...
     def plug(self, home: Path) -> str: ...
     def is_plugged(self, home: Path, device: str) -> bool: ...
     def unplug(self, home: Path, device: str, *, lose_unsynced: bool = False) -> None: ...
@@ -81,6 +83,10 @@ class LoopBackend:
         image = home / "image"
         if not image.exists():
             blockdev.format_image(image, size_bytes)
+
+    def copy(self, home: Path, device: str | None, target: Path) -> None:
+        with blockdev.at_rest(device) if device and self.is_plugged(home, device) else nullcontext():
+            _copy_tree(home / "image", target / "image")
 
     def plug(self, home: Path) -> str:
         return blockdev.plug(home / "image")
@@ -136,6 +142,11 @@ class DirectoryBackend:
 
     def create(self, home: Path, size_bytes: int) -> None:
         diskdirs.create(home)
+
+    def copy(self, home: Path, device: str | None, target: Path) -> None:
+        data = Path(device) if device else home / "data"
+        with diskdirs.at_rest(data):
+            _copy_tree(data, target / "data")
 
     def plug(self, home: Path) -> str:
         return diskdirs.plug(home)
@@ -216,6 +227,17 @@ class DiskStore:
             if self._read(handle) is None:
                 self._backend.create(self._home(handle), size_bytes)
                 self._write(_Disk(handle, size_bytes))
+
+    def copy(self, source: str, handle: str) -> int:
+        """Make a disk with what another one has at one instant, as after a crash of whoever writes to it; its size in
+        bytes. Idempotent: a disk that exists stays as it is. Raises NoSuchDisk, DiskError."""
+        with self._locked(source), self._locked(handle):
+            if (made := self._read(handle)) is None:
+                disk = self._existing(source)
+                _remove_tree(self._home(handle), keep="lock")  # of an attempt that was cut short
+                self._backend.copy(self._home(source), disk.device, self._home(handle))
+                self._write(made := _Disk(handle, disk.size_bytes))
+            return made.size_bytes
 
     def delete(self, handle: str) -> None:
         """Destroy a disk and its data. Raises DiskInUse while a node holds it; idempotent."""
@@ -401,6 +423,13 @@ class DiskStore:
         with (home / "lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
+
+
+def _copy_tree(source: Path, target: Path) -> None:
+    """By `cp`, which keeps an image's holes, and owners and sockets. Raises DiskError."""
+    done = subprocess.run(["cp", "-a", str(source), str(target)], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise DiskError(f"{source} cannot be copied: {done.stderr.strip()}")
 
 
 def _remove_tree(path: Path, keep: str) -> None:

@@ -8,13 +8,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Iterable
-from typing import Protocol
 
 from hamgr_sandbox.client import ApiError, Client, Informer, Key, Object, all_synced, key_of
 from hamgr_sandbox.controllers import objects
 from hamgr_sandbox.controllers.volumes import PROVISIONER, SELECTED_NODE, claim_reference, is_delayed, requested
 from hamgr_sandbox.controllers.workqueue import WorkQueue
 from hamgr_sandbox.disks import DRIVER, DiskInUse
+from hamgr_sandbox.snapshotter import Disks, handle_of, is_ready, snapshot_path
 
 log = logging.getLogger(__name__)
 
@@ -25,14 +25,8 @@ _CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 _DETACHING_RETRY_S = 1.0
 
 
-class Disks(Protocol):
-    """What removing a volume needs of the storage; DiskStore is it."""
-
-    def delete(self, handle: str) -> None: ...
-
-
 def new_volume(claim: Object, storage_class: Object, zone: str = "") -> Object:
-    """The PersistentVolume for a claim; its name is its disk's handle too. The disk itself is made at first attach.
+    """The PersistentVolume for a claim; its name is its disk's handle too. An empty disk is made at first attach.
 
     zone: where alone it can be attached; empty: everywhere.
     """
@@ -120,12 +114,23 @@ class Provisioner:
             return
         zone = await self._zone_for(claim) if is_zonal(storage_class) else ""
         volume = new_volume(claim, storage_class, zone)
+        if (source := claim["spec"].get("dataSource") or {}).get("kind") == "VolumeSnapshot":
+            await self._restore(snapshot_path(key[0], source["name"]), volume)
         try:
             await self._client.post(_VOLUMES, volume)
             log.info("volume %s made for claim %s/%s", volume["metadata"]["name"], *key)
         except ApiError as error:
             if error.reason != "AlreadyExists":
                 raise
+
+    async def _restore(self, path: str, volume: Object) -> None:
+        """Give a volume its disk, with a snapshot's data. Raises ApiError while that cannot be: it is tried again."""
+        snapshot = await self._client.get(path)
+        if not is_ready(snapshot):
+            raise ApiError(409, "Conflict", f"{path} is not ready", {})
+        if objects.quantity(volume["spec"]["capacity"]["storage"]) < int(snapshot["status"]["restoreSize"]):
+            raise ApiError(422, "Invalid", f"the claim is smaller than {path}", {})
+        await asyncio.to_thread(self._disks.copy, handle_of(snapshot), volume["spec"]["csi"]["volumeHandle"])
 
     async def _zone_for(self, claim: Object) -> str:
         """That of the node which was selected for its first consumer, else the first there is; empty: none has any."""

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from hamgr_sandbox.client import ApiError, Client, Object
 from hamgr_sandbox.disks import DRIVER
+from hamgr_sandbox.snapshotter import DEFINITION
 
 STORAGE_CLASS = "sandbox-disk"
 ZONAL_CLASS = "sandbox-zonal"
@@ -13,6 +14,7 @@ ZONAL_CLASS = "sandbox-zonal"
 
 _OBJECTS: tuple[tuple[str, Object], ...] = (
     ("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "hamgr-system"}}),
+    ("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION),
     (
         "/apis/storage.k8s.io/v1/csidrivers",
         {

@@ -364,3 +364,22 @@ def test_a_restarted_machine_finds_its_disks_again(images: DiskStore, tmp_path: 
     images.stage("pvc-1", "n1", tmp_path / "n1")
     (tmp_path / "n1" / "file").write_text("x")
     images.unstage("pvc-1", "n1", tmp_path / "n1")
+
+
+def test_a_copy_has_what_was_written_until_then_and_the_writer_goes_on(store: DiskStore, tmp_path: Path) -> None:
+    store.create("first", 64 * MIB)
+    store.attach("first", "n1")
+    store.stage("first", "n1", tmp_path / "n1")
+    writer = Writer(tmp_path / "n1" / "log")
+    try:
+        assert writer.write("sync before") == "ok"
+        assert store.copy("first", "second") == 64 * MIB
+        assert writer.write("sync after") == "ok"
+        store.copy("first", "second")  # there already
+    finally:
+        writer.kill()
+    store.attach("second", "n2")
+    store.stage("second", "n2", tmp_path / "n2")
+    assert (tmp_path / "n2" / "log").read_text() == "sync before\n"
+    with pytest.raises(NoSuchDisk):
+        store.copy("none", "third")
