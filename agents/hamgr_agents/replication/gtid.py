@@ -87,6 +87,11 @@ def highest(positions: Iterable[Position]) -> Position:
     return Position(found)
 
 
+def last_of(text: str) -> str:
+    """Of a list of GTIDs the last one of each domain, with who wrote it. Raises ValueError."""
+    return ",".join({domain: f"{domain}-{server}-{sequence}" for domain, server, sequence in _parsed(text)}.values())
+
+
 def _parsed(text: str) -> list[tuple[int, int, int]]:
     """The GTIDs of a list; of one domain the last counts, so they come in order of their sequence."""
     found = []

@@ -12,7 +12,7 @@ import time
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from hamgr_agents.replication.gtid import Position, highest, position
+from hamgr_agents.replication.gtid import Position, highest, last_of, position
 from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, unlogged
 
@@ -80,6 +80,7 @@ def follow(session: Session, source: Source) -> None:
     session.run("SET GLOBAL read_only = 1")
     if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
+        _count_as_applied(session)
     session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")  # on a replica it would stop what is applied
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
@@ -99,6 +100,14 @@ def follow(session: Session, source: Source) -> None:
     # The period last: each CHANGE MASTER that does not name it sets it back.
     session.run(f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
     session.run("START SLAVE")
+
+
+def _count_as_applied(session: Session) -> None:
+    """On a snapshot of a master's disk the binary log is of another server's writing, which MASTER_DEMOTE_TO_SLAVE does
+    not count: all of it would be fetched again."""
+    counted, written = session.rows("SELECT CAST(@@gtid_current_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
+    if not position(counted).covers(position(written)):
+        session.run("SET GLOBAL gtid_slave_pos = %s", last_of(f"{counted},{written}"))
 
 
 def applied(session: Session, need: Position, wait_s: float) -> bool:

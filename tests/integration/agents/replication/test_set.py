@@ -201,6 +201,25 @@ def test_a_master_on_a_snapshot_is_the_master_no_more(databases: Databases) -> N
     assert made.databases[0].ids() == made.databases[1].ids()
 
 
+def test_a_replica_on_a_snapshot_of_the_master_goes_on_from_where_that_was(databases: Databases) -> None:
+    """MariaDB counts as applied only what a server has written under its own number: it began from the beginning."""
+    made = started(databases, 2)
+    master, replica = made.databases
+    written(made, 0)
+    snapshot = replica.home / "snapshot"
+    master.signal(signal.SIGSTOP)
+    shutil.copytree(master.data, snapshot)
+    master.signal(signal.SIGCONT)
+    more = written(made, 0, first=1_000_000)
+    replica.kill()
+    shutil.rmtree(replica.data)
+    snapshot.rename(replica.data)
+    replica.start()
+    made.disks[1] = "another"
+    made.settle()
+    assert more.acknowledged <= replica.ids() == master.ids()
+
+
 def _back_to(database: Database, work: Callable[[], Writer]) -> Writer:
     """Take a snapshot of its disk, do some work, and have its disk replaced by one made of the snapshot."""
     snapshot = database.home / "snapshot"
