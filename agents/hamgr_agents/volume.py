@@ -4,6 +4,9 @@
 which the controller adopts when the pod comes. ``stop`` is the moment that counts: it succeeds only when the node is
 proved to have let go of the disk and the disk is detached. Nothing is ever taken from a node here that may have it
 mounted: that is the fencer's work.
+
+With ``snapshot_class`` a set's instance whose claim does not exist gets one, of a snapshot of another instance's
+(`snapshots`). That may take hours, so each start does one step and says that it waits.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.affinity import why_not_for_volume
-from hamgr.kube.errors import AlreadyExists, NotFound
+from hamgr.kube.errors import AlreadyExists, KubeError, NotFound
 from hamgr.kube.objects import (
     ANNOTATION_KEPT_BY,
     ANNOTATION_PARKED,
@@ -67,6 +70,7 @@ from hamgr_agents.observation import (
     why_held,
 )
 from hamgr_agents.rivals import Rival, instances_on, rivals, twins
+from hamgr_agents.snapshots import discard_used, needs_steps, take_step, wanted_by, why_no_step
 
 _SEE_END_S = 0.1  # until our watch tells of an attachment's end that the API server has told already
 _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer causes no event here
@@ -88,11 +92,18 @@ class VolumeAgent(Agent):
             Parameter("claim", "Name of the PersistentVolumeClaim", required=True, unique=True),
             Parameter("namespace", "Namespace of the claim", default="default"),
             Parameter("pv", "Name of the PersistentVolume. Only needed for a claim that is not bound yet."),
+            Parameter(
+                "snapshot_class",
+                "In a promotable set: the VolumeSnapshotClass by which a claim that does not exist is made of a "
+                "snapshot of another instance's. Without it such a claim is waited for.",
+                reloadable=True,
+            ),
         ),
         actions=(
             Action("start", timeout_s=60),
             Action("stop", timeout_s=60),
             Action("monitor", timeout_s=20, interval_s=10),
+            Action("reload-agent", timeout_s=20),
             Action("validate-all", timeout_s=20),
             Action("meta-data", timeout_s=5),
         ),
@@ -104,6 +115,9 @@ class VolumeAgent(Agent):
         ),
     )
 
+    def __init__(self) -> None:
+        self._without_snapshot: set[str] = set()  # UIDs of claims whose snapshot is known to be deleted
+
     def start(self, ctx: ActionContext) -> ActionResult:
         """Attach to the node; wait while another node is letting go, fail when one holds on."""
 
@@ -111,9 +125,9 @@ class VolumeAgent(Agent):
             try:
                 volume = _volume(ctx)
             except NotFound as error:
-                return ActionResult(Ocf.ERR_GENERIC, error.message, waiting=True)
+                return _waits(take_step(ctx) if needs_steps(ctx) else error.message)
             except UnboundClaim:
-                return self._step_towards_bound(ctx)
+                return _waits(take_step(ctx)) if needs_steps(ctx) else self._step_towards_bound(ctx)
             except UnusableVolume as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, error.message)
             if leaving := _why_leaving(ctx):
@@ -127,18 +141,23 @@ class VolumeAgent(Agent):
         return settle(ctx, step, _disk_watch(ctx))
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: the claim is bound, or a start would have it bound."""
+        """OK: the claim is bound, or a start would bring it a step nearer to that."""
         try:
             _volume(ctx)
         except NotFound as error:
-            return ActionResult(Ocf.ERR_GENERIC, error.message, waiting=True)
+            why = why_no_step(ctx) if needs_steps(ctx) else error.message
         except UnboundClaim:
-            needed = self._towards_bound(ctx)
-            if isinstance(needed, Await) and not needed.for_node:
-                return ActionResult(Ocf.ERR_GENERIC, needed.why, waiting=True)
+            why = why_no_step(ctx) if needs_steps(ctx) else self._why_not_bound(ctx)
         except UnusableVolume:
-            pass  # for the start to say
-        return ActionResult(Ocf.OK)
+            why = ""  # for the start to say
+        else:
+            why = ""
+        return _waits(why) if why else ActionResult(Ocf.OK)
+
+    def _why_not_bound(self, ctx: ActionContext) -> str:
+        """What an unbound claim waits for that no start brings about; empty: nothing."""
+        needed = self._towards_bound(ctx)
+        return needed.why if isinstance(needed, Await) and not needed.for_node else ""
 
     def monitor(self, ctx: ActionContext) -> ActionResult:
         """OK: attached to this node. NOT_RUNNING: not, or on its way off.
@@ -153,7 +172,7 @@ class VolumeAgent(Agent):
         name = volume.attachment_name(ctx.node)
         missing = _why_not_attached(volume, ctx.node, look_up(ctx, VOLUME_ATTACHMENT, name))
         if not missing:
-            return ActionResult(Ocf.OK)
+            return self._discard_snapshot(ctx) if ctx.interval_ms else ActionResult(Ocf.OK)
         found = ask_for(ctx, VOLUME_ATTACHMENT, name)
         missing = _why_not_attached(volume, ctx.node, found)
         if not missing:
@@ -163,6 +182,22 @@ class VolumeAgent(Agent):
         if ctx.interval_ms and self._is_left_alone(ctx, volume):
             return ActionResult(Ocf.OK, f"{missing}, which no pod there needs just now")
         return ActionResult(Ocf.NOT_RUNNING, missing)
+
+    def _discard_snapshot(self, ctx: ActionContext) -> ActionResult:
+        """OK in any case. Left to the monitor, which comes again when it fails, and for which no failover waits."""
+        wanted = wanted_by(ctx)
+        claim = access(ctx).cache.get(PVC, wanted.claim, wanted.namespace)
+        is_bound = claim is not None and (claim.get("status") or {}).get("phase") == "Bound"
+        if claim is None or not is_bound or not wanted.has_made(claim) or uid_of(claim) in self._without_snapshot:
+            return ActionResult(Ocf.OK)
+        try:
+            deleted = discard_used(ctx)
+        except KubeError as error:
+            ctx.log.warning("snapshot_not_deleted", snapshot=wanted.snapshot, error=error.message)
+            return ActionResult(Ocf.OK)
+        self._without_snapshot.add(uid_of(claim))
+        told = f"{wanted.told} is deleted: claim {wanted.claim} has its data"
+        return ActionResult(Ocf.OK, told, acted=True) if deleted else ActionResult(Ocf.OK)
 
     def _is_left_alone(self, ctx: ActionContext, volume: Volume) -> bool:
         """Whether no pod on this node uses the disk, and no other node has it."""
@@ -188,6 +223,11 @@ class VolumeAgent(Agent):
             return ActionResult(Ocf.OK)
 
         return settle(ctx, step, _disk_watch(ctx), _ASK_NODE_S)
+
+    def reload_agent(self, ctx: ActionContext) -> ActionResult:
+        """`snapshot_class` means nothing to a disk that is there."""
+        del ctx
+        return ActionResult(Ocf.OK)
 
     def validate_all(self, ctx: ActionContext) -> ActionResult:
         """Also: the claim exists, is bound to a CSI volume, and its driver attaches at the storage."""
@@ -235,13 +275,13 @@ class VolumeAgent(Agent):
         if isinstance(needed, Refuse):
             return ActionResult(Ocf.ERR_CONFIGURED, needed.why)
         if not needed.for_node:  # another node would fare no better
-            return ActionResult(Ocf.ERR_GENERIC, needed.why, waiting=True)
+            return _waits(needed.why)
         if needed.select:
             claim = needed.claim
             metadata = {"uid": uid_of(claim), "resourceVersion": revision_of(claim)}
             path = PVC.path(ctx.text("claim"), ctx.text("namespace"))
             access(ctx).kube.patch_merge(path, {"metadata": {**metadata, "annotations": {SELECTED_NODE: ctx.node}}})
-        return needed.why
+        return _waits(needed.why) if wanted_by(ctx).has_made(needed.claim) else needed.why
 
     def _towards_bound(self, ctx: ActionContext) -> Refuse | Await:
         kube = access(ctx).kube
@@ -251,7 +291,12 @@ class VolumeAgent(Agent):
             storage_class = kube.get(STORAGE_CLASS.path(name)) if name else None
         except NotFound:
             storage_class = None
-        return towards_bound(claim, storage_class, ctx.node)
+        needed = towards_bound(claim, storage_class, ctx.node)
+        selected = annotations_of(claim).get(SELECTED_NODE)
+        if isinstance(needed, Await) and selected and wanted_by(ctx).has_made(claim):
+            # To fill a volume may take longer than a start has, and is not begun anew for another node.
+            return Await(wanted_by(ctx).waits(f"its volume is being made for node {selected}"))
+        return needed
 
     def _step_towards_attached(self, ctx: ActionContext, volume: Volume) -> ActionResult | Due | str:
         kube = access(ctx).kube
@@ -392,6 +437,10 @@ def _volume(ctx: ActionContext) -> Volume:
     if ctx.text("pv"):
         return volume_named(ctx, ctx.text("pv"))
     return volume_behind(ctx, ctx.text("namespace"), ctx.text("claim"))
+
+
+def _waits(why: str) -> ActionResult:
+    return ActionResult(Ocf.ERR_GENERIC, why, waiting=True)
 
 
 def _disk_watch(ctx: ActionContext) -> Callable[[], object]:

@@ -55,3 +55,6 @@ networkPolicy:
 
 # ValidatingAdmissionPolicies: what hamgrd's account may create, and who may use the claims of its databases.
 admissionPolicies: false
+
+# The rights for `snapshot_class` of the agent `volume`, in `namespaces`: to make and delete VolumeSnapshots, and to make claims.
+snapshots: false

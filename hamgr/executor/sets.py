@@ -55,6 +55,7 @@ class Peer:
 
     number: 0 of all instances of an anonymous clone. node: where it is, empty: nowhere. lost: that node is lost, or
     being fenced. pod_ip: of its pod, empty while that has none. attributes: the transient attributes of its node.
+    params: with which it was started there, without secrets.
     """
 
     instance: str
@@ -64,6 +65,7 @@ class Peer:
     pod_ip: str = ""
     lost: bool = False
     attributes: Mapping[str, str] = field(default_factory=dict)
+    params: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def score(self) -> int:

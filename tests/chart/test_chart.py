@@ -27,7 +27,7 @@ CONFIG = ROOT / "config"
 OWN_ETCD = {"etcd": {"members": 0, "endpoints": ["https://etcd-1.example.com:2379"], "secret": "etcd-client"}}
 THREE = {"etcd": {"image": "example/etcd:v3.6.5"}}
 MONITORED = {"monitoring": {"enabled": True, "dashboard": True, "labels": {"release": "prometheus"}}}
-WHOLE = {**THREE, **MONITORED, "namespaces": ["shop", "books"], "admissionPolicies": True}
+WHOLE = {**THREE, **MONITORED, "namespaces": ["shop", "books"], "admissionPolicies": True, "snapshots": True}
 OPERATORS = "monitoring.coreos.com/v1"  # the Prometheus operator's, of which Kubernetes has no schemas
 
 
@@ -103,7 +103,8 @@ def test_members_of_etcd_find_each_other_by_the_names_that_their_certificate_has
 
 def test_each_namespace_gets_the_rights_of_the_manifest_for_systemd():
     objects, _ = rendered(WHOLE)
-    rights = {each["metadata"]["namespace"]: each["rules"] for each in objects if each["kind"] == "Role"}
+    roles = [each for each in objects if (each["kind"], each["metadata"]["name"]) == ("Role", "hamgrd")]
+    rights = {each["metadata"]["namespace"]: each["rules"] for each in roles}
     (own,) = [
         each["rules"]
         for each in yaml.safe_load_all((CONFIG / "rbac.yaml").read_text())
@@ -113,6 +114,12 @@ def test_each_namespace_gets_the_rights_of_the_manifest_for_systemd():
     assert "default" not in rights
     policy = one(objects, "ValidatingAdmissionPolicy", "hamgrd-pods")
     assert policy["spec"]["validations"][0]["expression"] == "request.namespace in ['shop', 'books']"
+
+
+@pytest.mark.parametrize(("values", "namespaces"), [(THREE, []), (WHOLE, ["books", "books", "shop", "shop"])])
+def test_the_rights_for_snapshots_are_given_only_where_they_are_wanted(values, namespaces):
+    found = [each["metadata"] for each in rendered(values)[0] if each["metadata"]["name"] == "hamgrd-snapshots"]
+    assert sorted(each["namespace"] for each in found) == namespaces
 
 
 def test_hamgrd_sees_its_node_and_may_do_nothing_else():

@@ -32,7 +32,8 @@ def peers_among(
             if base_of(entry.id) not in configured.unique or (role := role_of(entry)) == STOPPED:
                 continue
             number = number_of(entry.id) or 0
-            peer = Peer(entry.id, number, state.name, role, "", state.name in lost, dict(state.attributes))
+            params = dict(entry.started.params) if entry.started is not None else {}
+            peer = Peer(entry.id, number, state.name, role, "", state.name in lost, dict(state.attributes), params)
             found[base_of(entry.id)].append(peer)
     placed = {peer.instance for peers in found.values() for peer in peers}
     for instance in configured.primitives.keys() - placed:
