@@ -135,7 +135,7 @@ def _reseed(stage: DemoCluster) -> str:
 
 def _compare(stage: DemoCluster, _hit: str = "") -> None:
     def checksums(pod: Obj) -> object:
-        with stage.connect_to(address_of(pod), 3306) as connection, connection.cursor() as cursor:
+        with stage.connect_to(address_of(pod), 3306, _PATIENCE_S) as connection, connection.cursor() as cursor:
             cursor.execute(f"CHECKSUM TABLE {_FILLER}, demo.journal")
             return cursor.fetchall()
 
