@@ -551,7 +551,7 @@ class PodAgent(Agent):
                 grace_s = self.grace_s(ctx, pod)
                 if not is_terminating(pod) or grace_s < min(grace_of(pod), deletion_grace_of(pod)):
                     delete_gracefully(access(ctx).kube, pod, grace_s)
-                    if grace_s < grace_of(pod):
+                    if grace_s < grace_of(pod) and not is_terminating(pod):  # a kubelet may keep to the first grace
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
