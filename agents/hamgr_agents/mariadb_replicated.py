@@ -214,13 +214,25 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def _former(self, ctx: ActionContext) -> str:
         """The set whose instance of the same number has had this one's disk: what it was called before it was renamed.
         Empty: there is none. Raises KubeError."""
+        disk = self._own_disk(ctx)
+        had = (name for name, value in ctx.record.others().items() if _has_had(value, ctx.number or 0, disk))
+        return next(had, "") if disk else ""
+
+    def _own_disk(self, ctx: ActionContext) -> str:
+        """Which disk its claim has now; empty: not known. Raises KubeError."""
         try:
             claim = data_claim(super()._template(ctx)["spec"], ctx.text("container"))
-            disk = volume_behind(ctx, ctx.text("namespace"), claim).unique_name
+            return volume_behind(ctx, ctx.text("namespace"), claim).unique_name
         except (TemplateError, NotFound, UnusableVolume):  # what is wrong with that, the start itself tells
             return ""
-        had = (name for name, value in ctx.record.others().items() if _has_had(value, ctx.number or 0, disk))
-        return next(had, "")
+
+    def _replaced(self, ctx: ActionContext, record: SetRecord) -> str:
+        """By which failover the data on its disk have ceased to be the master's; empty: they have not. What another
+        disk has beyond that, a snapshot of the new master's say, is the set's. Raises KubeError."""
+        number = ctx.number or 0
+        failover = record.replaced.get(number, "")
+        is_another = failover and number in record.disks and not record.has_its_disk(number, self._own_disk(ctx))
+        return "" if is_another else failover
 
     def check_workload(self, ctx: ActionContext, workload: Obj) -> None:
         """No set begins on claims that their StatefulSet may delete. To refuse one that has begun would keep no claim,
@@ -248,7 +260,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if record.master is not None and not donors and not (record.anew and record.master == number):
             donors = [NOBODY]  # an empty disk must not become an empty database beside one that has data
         return with_instance(
-            template, Instance(number, record.replaced.get(number, ""), _seed(ctx, record), donors), server
+            template, Instance(number, self._replaced(ctx, record), _seed(ctx, record), donors), server
         )
 
     def park(self, ctx: ActionContext) -> ActionResult:
@@ -260,7 +272,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return super().park(ctx)
 
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | str:
-        replaced = from_json(ctx.record.read()).replaced.get(ctx.number or 0, "")
+        replaced = self._replaced(ctx, from_json(ctx.record.read()))
         if judged.state in _COMES_UP and replaced and _replaced_by(pod) != replaced:
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)

@@ -118,3 +118,8 @@ def test_a_snapshot_is_good_though_the_node_of_its_source_is_lost() -> None:
 def test_no_snapshot_is_made_of_which_no_claim_could_be() -> None:
     step = towards_claim(WANTED, None, [donor(0, PROMOTED, storageClassName="")], NOW)
     assert "data-0 has no StorageClass" in str(step)
+
+
+def test_a_snapshot_in_the_making_outlasts_a_restart_of_its_source() -> None:
+    step = towards_claim(WANTED, snapshot({"readyToUse": False}), [MASTER], NOW)
+    assert step == f"{WANTED.told} of claim data-1 is not ready: its driver is at it"

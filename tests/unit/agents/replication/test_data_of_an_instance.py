@@ -84,6 +84,15 @@ def test_no_pod_is_parked_that_would_replace_or_take_back_data_at_some_time_late
         assert "has to follow the master first" in parked.reason
 
 
+@pytest.mark.parametrize(("disk", "failover"), [("old", "2@0-0-7"), ("", "2@0-0-7"), ("of a snapshot", "")])
+def test_only_the_disk_of_a_replaced_master_has_anything_to_take_back(
+    monkeypatch: pytest.MonkeyPatch, disk: str, failover: str
+) -> None:
+    """Or all that the new master has written would be in the ledger, as what the set went on without."""
+    monkeypatch.setattr(ReplicatedMariaDbAgent, "_own_disk", lambda *_: disk)
+    assert prepared(context(Record(master=0, replaced={"1": "2@0-0-7"}, disks={"1": "old"}), MASTER))[1] == failover
+
+
 class Disks:
     """The PersistentVolumes that there are, for the cache and the API server."""
 
