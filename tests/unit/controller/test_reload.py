@@ -57,5 +57,5 @@ def test_which_agents_can_reload() -> None:
     assert REGISTRY.force_restart("dummy") == " state fake "
     assert " restart_grace " not in (REGISTRY.force_restart("mariadb") or "")
     assert " template " in (REGISTRY.force_restart("mariadb") or "")
-    assert REGISTRY.force_restart("volume") is None
+    assert REGISTRY.force_restart("volume") == " claim namespace pv "
     assert REGISTRY.force_restart("no such agent") is None
