@@ -208,6 +208,8 @@ def _started_by_the_kubelet(stage: SetCluster) -> None:
     pod = stage.instance(master=True)
     node = _host(pod)
     before = _servers(stage, pod)
+    restarts = [each["restartCount"] for each in pod["status"]["containerStatuses"]]
+    assert not any(restarts), "its kubelet would back off until the disk is gone: play this before hosts crash"
 
     def crash_and_restart() -> None:
         _signal(stage, pod, signal.SIGKILL)
@@ -273,6 +275,7 @@ PAIR = (
     Incident("false alarm about the master's host", _false_alarm, "still sends to", stays=True),
     Incident("master killed", _killed, _ITS_DISK, stays=True),
     Incident("master's node drained", _drained, "has written", stays=False),
+    Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
     Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
@@ -281,7 +284,6 @@ PAIR = (
     Incident("role wanted on a replica that lags", _role_wanted_on_a_lagging_replica, stays=True),
     Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
     Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
-    Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),
