@@ -19,7 +19,7 @@ from hamgr.cib.model import Cib, NodeState, OpRecord
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import Configured
-from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer, promotion_score
+from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -67,6 +67,9 @@ def turn(
     first = min((n for n in replicas if n in restarting), key=lambda n: (n not in behind, n), default=None)
     if first in behind:
         return Turn(frozenset(restarting) - {first})
+    # One that has just been restarted serves reads before it acknowledges anything: writes would wait without the next.
+    renewed_ones = (peer for peer in running if peer.role == UNPROMOTED and peer.number not in restarting)
+    behind |= {peer.number for peer in renewed_ones if not is_in_step(peer.instance, peer.attributes)}
     if behind:
         told = ", ".join(dict.fromkeys(peer.instance for peer in known if peer.number in behind))
         return Turn(frozenset(restarting), why=f"{told} must follow again before the next instance is restarted")

@@ -255,6 +255,17 @@ def test_a_new_definition_reaches_replicas_first_and_then_another_takes_over() -
     assert turn({0}, (peer(0, PROMOTED), Peer("db:1", 1))) == Turn()  # disabled, say: nobody else will ever serve
 
 
+@pytest.mark.parametrize("restarting", [{0, 2}, {0}])
+def test_the_next_turn_waits_until_the_restarted_replica_acknowledges(restarting: set[int]) -> None:
+    def instance(number: int, role: str, state: str = "") -> Peer:
+        told = {f"master-db:{number}": "100", f"state-db:{number}": state}
+        return Peer(f"db:{number}", number, f"n{number}", role, attributes=told)
+
+    peers = [instance(0, PROMOTED), instance(1, UNPROMOTED, "catching up"), instance(2, UNPROMOTED)]
+    why = "db:1 must follow again before the next instance is restarted"
+    assert turn(restarting, peers) == Turn(frozenset(restarting), why=why)
+
+
 def test_who_is_out_of_step_is_restarted_whatever_the_others_do() -> None:
     stuck = peer(1, score="-INFINITY")
     assert turn({1, 2}, (peer(0, PROMOTED), stuck, peer(2, score="-INFINITY"))).kept == {2}
