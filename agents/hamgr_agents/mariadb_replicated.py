@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgent, port_of
-from hamgr_agents.observation import access, volume_behind
+from hamgr_agents.observation import access, volume_behind, waiting
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication.accounts import keep_replica_account
@@ -200,7 +200,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: former}
             if any(not has_ended(pod) for pod in access(ctx).cache.list(POD, labels=ours)):
                 told = f"its data are those of {former}, of which something still runs"
-                return ActionResult(Ocf.ERR_GENERIC, told, waiting=True)
+                return waiting(told)
             ctx.record.take_over(former)
             record = before = from_json(ctx.record.read())
         if _has_lost_all_disks(ctx, before):  # what is on record speaks of data that are nowhere
@@ -208,7 +208,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             record = from_json(ctx.record.update(lambda now: anew if from_json(now) == before else now))
         if ctx.number != (record.master or 0) and (record.master is None or record.anew):
             first = ctx.instance.replace(f":{ctx.number}", f":{record.master or 0}")
-            return ActionResult(Ocf.ERR_GENERIC, f"{first} is promoted first: its data are the set's", waiting=True)
+            return waiting(f"{first} is promoted first: its data are the set's")
         return None
 
     def _former(self, ctx: ActionContext) -> str:
@@ -520,16 +520,16 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except StillApplying as error:  # next time beside the start of the old master's disk
             with self._guard:
                 self._applying[ctx.instance] = ctx.clock() + _REFUSED_S
-            return ActionResult(Ocf.ERR_GENERIC, str(error), waiting=True)
+            return waiting(str(error))
         except Refused as error:
             if error.better is None:
-                return ActionResult(Ocf.ERR_GENERIC, str(error), waiting=True)
+                return waiting(str(error))
             with self._guard:
                 self._refused[ctx.instance] = _Refusal(error.better, ctx.clock() + _REFUSED_S)
             scores = promotion_score(ctx.instance, _NEVER)
             return ActionResult(Ocf.ERR_GENERIC, str(error), attributes=scores, waiting=True)
         except NotYet as error:
-            return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not promoted: {error}", waiting=True)
+            return waiting(f"{ctx.instance} is not promoted: {error}")
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
         return ActionResult(Ocf.OK, done.reason, attributes=_attributes(ctx, _MASTER, "", "yes"), heard=True)
@@ -555,7 +555,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except Refused as error:
             if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
                 return ActionResult(Ocf.OK, str(error))
-            return ActionResult(Ocf.ERR_GENERIC, str(error), waiting=True)
+            return waiting(str(error))
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be demoted: {said(error)}")
         return ActionResult(Ocf.OK, heard=True)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from hamgr.backoff import doubled
 from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
+from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound, Unavailable
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import NODE, PV, PVC, Kind, Obj, name_of, namespace_of, uid_of
@@ -190,3 +191,8 @@ def settle(
 
 def _moved(watched: Callable[[], object], before: object) -> bool | None:
     return watched() != before or None
+
+
+def waiting(why: str) -> ActionResult:
+    """Of an action that has begun nothing: it is tried again when what is missing is there."""
+    return ActionResult(Ocf.ERR_GENERIC, why, waiting=True)

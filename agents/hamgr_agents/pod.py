@@ -72,7 +72,7 @@ from hamgr.kube.volumes import (
 )
 from hamgr_agents.departure import why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
-from hamgr_agents.observation import access, ask_for, clearing, look_up, settle, volume_behind
+from hamgr_agents.observation import access, ask_for, clearing, look_up, settle, volume_behind, waiting
 from hamgr_agents.parking import let_it_wait, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
@@ -228,7 +228,7 @@ class PodAgent(Agent):
                 return self._step_towards_ready(ctx, wanted, begun)
             except (Forbidden, NotFound) as error:
                 # A quota, an admission policy, a ServiceAccount or namespace that is not there (yet, or again).
-                return _waits(f"pod {name_of(wanted)} cannot be created: {error.message}")
+                return waiting(f"pod {name_of(wanted)} cannot be created: {error.message}")
             except Invalid as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, f"pod {name_of(wanted)} cannot be created: {error.message}")
 
@@ -242,13 +242,13 @@ class PodAgent(Agent):
         if isinstance(wanted, ActionResult):
             return wanted if wanted.waiting else ActionResult(Ocf.OK)
         if missing := self._missing(ctx, wanted):
-            return _waits(f"pod {name_of(wanted)} cannot start: {missing}")
+            return waiting(f"pod {name_of(wanted)} cannot start: {missing}")
         try:
             access(ctx).kube.post(POD.collection(ctx.text("namespace")), wanted, dryRun="All")
         except (Forbidden, NotFound) as error:
             # A parked pod may be what uses up the quota: the start takes it over, or deletes it first.
             if not of_resource(access(ctx).kube, ctx.cluster, ctx.name, ctx.text("namespace")):
-                return _waits(f"pod {name_of(wanted)} cannot be created: {error.message}")
+                return waiting(f"pod {name_of(wanted)} cannot be created: {error.message}")
         except KubeError:
             pass  # for the start to say
         return ActionResult(Ocf.OK)
@@ -257,7 +257,7 @@ class PodAgent(Agent):
         try:
             return self.wanted(ctx)
         except TemplateNotThere as error:
-            return _waits(str(error))
+            return waiting(str(error))
         except TemplateError as error:
             return ActionResult(Ocf.ERR_CONFIGURED, str(error))
 
@@ -349,11 +349,11 @@ class PodAgent(Agent):
     def _create(self, ctx: ActionContext, wanted: Obj, begun: _Begun, leftover: Obj | None) -> ActionResult | str:
         name = name_of(wanted)
         if missing := self._missing(ctx, wanted) or self._unbound(ctx, wanted):
-            return _waits(f"pod {name} cannot start: {missing}")
+            return waiting(f"pod {name} cannot start: {missing}")
         if held := why_not_departed(ctx, wanted, uid_of(leftover) if leftover else ""):
             return f"an earlier pod {name} may still run: {held}"
         if begun.full:
-            return _waits(f"pod {name} cannot start: {begun.full}")
+            return waiting(f"pod {name} cannot start: {begun.full}")
         with _TURNS.of(self._contested(ctx, wanted)[0]):
             if (rival := self._rival(ctx, wanted)) is not None:
                 return self._beside(name, rival)
@@ -738,11 +738,6 @@ def _send_away(ctx: ActionContext, parked_pod: Obj) -> None:
     """A pod that has changed since it was read is left alone: it is judged anew the next time the controller asks."""
     with contextlib.suppress(Conflict):
         delete_gracefully(access(ctx).kube, parked_pod)
-
-
-def _waits(why: str) -> ActionResult:
-    """Of a start that has begun nothing: it is tried again when what is missing is there."""
-    return ActionResult(Ocf.ERR_GENERIC, why, waiting=True)
 
 
 def _unmarked(pod: Obj) -> Obj:

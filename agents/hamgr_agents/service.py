@@ -54,7 +54,7 @@ from hamgr.kube.services import (
     selects,
 )
 from hamgr_agents import reads
-from hamgr_agents.observation import Due, access, ask_for, look_up, settle
+from hamgr_agents.observation import Due, access, ask_for, look_up, settle, waiting
 
 _PATIENCE_S = 5.0
 _SERVES = (PodState.READY, PodState.CUT_OFF)
@@ -135,7 +135,7 @@ class ServiceAgent(Agent):
         try:
             wrong = self._service_problem(ctx, {LABEL_READS: "yes"})
         except (NotFound, Forbidden) as error:
-            return ActionResult(Ocf.ERR_GENERIC, error.message, waiting=True)
+            return waiting(error.message)
         return ActionResult(Ocf.ERR_CONFIGURED, wrong) if wrong else reads.settle_labels(ctx)
 
     def reload_agent(self, ctx: ActionContext) -> ActionResult:
@@ -153,7 +153,7 @@ class ServiceAgent(Agent):
         try:
             wrong = self._service_problem(ctx, {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE})
         except (NotFound, Forbidden) as error:
-            return ActionResult(Ocf.ERR_GENERIC, error.message, waiting=True)
+            return waiting(error.message)
         if wrong:
             return ActionResult(Ocf.ERR_CONFIGURED, wrong)
         for other in pods:
@@ -206,7 +206,7 @@ class ServiceAgent(Agent):
         """OK: the Service is there, or is to be created."""
         if ctx.flag("manage") or ask_for(ctx, SERVICE, ctx.text("service"), ctx.text("namespace")) is not None:
             return ActionResult(Ocf.OK)
-        return ActionResult(Ocf.ERR_GENERIC, self._no_service(ctx), waiting=True)
+        return waiting(self._no_service(ctx))
 
     def _no_service(self, ctx: ActionContext) -> str:
         return f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist; create it, or set manage: true"

@@ -67,6 +67,7 @@ from hamgr_agents.observation import (
     settle,
     volume_behind,
     volume_named,
+    waiting,
     why_held,
 )
 from hamgr_agents.rivals import Rival, instances_on, rivals, twins
@@ -125,9 +126,9 @@ class VolumeAgent(Agent):
             try:
                 volume = _volume(ctx)
             except NotFound as error:
-                return _waits(take_step(ctx) if needs_steps(ctx) else error.message)
+                return waiting(take_step(ctx) if needs_steps(ctx) else error.message)
             except UnboundClaim:
-                return _waits(take_step(ctx)) if needs_steps(ctx) else self._step_towards_bound(ctx)
+                return waiting(take_step(ctx)) if needs_steps(ctx) else self._step_towards_bound(ctx)
             except UnusableVolume as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, error.message)
             if leaving := _why_leaving(ctx):
@@ -142,6 +143,7 @@ class VolumeAgent(Agent):
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
         """OK: the claim is bound, or a start would bring it a step nearer to that."""
+        why = ""
         try:
             _volume(ctx)
         except NotFound as error:
@@ -149,10 +151,8 @@ class VolumeAgent(Agent):
         except UnboundClaim:
             why = why_no_step(ctx) if needs_steps(ctx) else self._why_not_bound(ctx)
         except UnusableVolume:
-            why = ""  # for the start to say
-        else:
-            why = ""
-        return _waits(why) if why else ActionResult(Ocf.OK)
+            pass  # for the start to say
+        return waiting(why) if why else ActionResult(Ocf.OK)
 
     def _why_not_bound(self, ctx: ActionContext) -> str:
         """What an unbound claim waits for that no start brings about; empty: nothing."""
@@ -275,13 +275,13 @@ class VolumeAgent(Agent):
         if isinstance(needed, Refuse):
             return ActionResult(Ocf.ERR_CONFIGURED, needed.why)
         if not needed.for_node:  # another node would fare no better
-            return _waits(needed.why)
+            return waiting(needed.why)
         if needed.select:
             claim = needed.claim
             metadata = {"uid": uid_of(claim), "resourceVersion": revision_of(claim)}
             path = PVC.path(ctx.text("claim"), ctx.text("namespace"))
             access(ctx).kube.patch_merge(path, {"metadata": {**metadata, "annotations": {SELECTED_NODE: ctx.node}}})
-        return _waits(needed.why) if wanted_by(ctx).has_made(needed.claim) else needed.why
+        return waiting(needed.why) if wanted_by(ctx).has_made(needed.claim) else needed.why
 
     def _towards_bound(self, ctx: ActionContext) -> Refuse | Await:
         kube = access(ctx).kube
@@ -437,10 +437,6 @@ def _volume(ctx: ActionContext) -> Volume:
     if ctx.text("pv"):
         return volume_named(ctx, ctx.text("pv"))
     return volume_behind(ctx, ctx.text("namespace"), ctx.text("claim"))
-
-
-def _waits(why: str) -> ActionResult:
-    return ActionResult(Ocf.ERR_GENERIC, why, waiting=True)
 
 
 def _disk_watch(ctx: ActionContext) -> Callable[[], object]:
