@@ -44,12 +44,12 @@ def turn(
     refused: bool = False,
     missing: Collection[int] = (),
 ) -> Turn:
-    """Whose turn it is. peers: all instances of the set; a replica is in step once it has a promotion score and serves
-    reads.
+    """Whose turn it is. peers: all instances of the set; a replica is relied on once it has a promotion score and
+    serves reads.
 
-    One that is out of step is restarted at once, since nobody relies on it; one that is in step only while all others
-    are. promotes: the instance that is about to be promoted, which comes first; empty: none is. refused: whether one
-    has refused that. missing: numbers of those that run nowhere and should: they are out of step as well.
+    One that nobody relies on is restarted at once; another one only while all are relied on, and those that have had
+    their turn are in step. promotes: the instance that is about to be promoted, which comes first; empty: none is.
+    refused: whether one has refused that. missing: numbers of those that run nowhere and should: they are waited for.
     """
     known = tuple(peers)
     running = [peer for peer in known if peer.role in (PROMOTED, UNPROMOTED) and not peer.lost]
@@ -57,13 +57,13 @@ def turn(
     if promoted is None and promotes:
         able = frozenset(peer.number for peer in running if peer.score > 0) & frozenset(restarting)
         # Who was demoted to be restarted is still the best one by its score, and would only have to be demoted again.
-        renewed = not refused and any(peer.number not in restarting and _is_in_step(peer) for peer in running)
+        renewed = not refused and any(peer.number not in restarting and _is_relied_on(peer) for peer in running)
         leaves = promotes if renewed and number_of(promotes) in able else ""
         return Turn(able, leaves, "an instance is promoted before others are restarted" if able else "")
     if len(running) < 2 and not missing:
         return Turn()
     replicas = sorted(peer.number for peer in running if peer.role == UNPROMOTED)
-    behind = {peer.number for peer in running if peer.role == UNPROMOTED and not _is_in_step(peer)} | set(missing)
+    behind = {peer.number for peer in running if peer.role == UNPROMOTED and not _is_relied_on(peer)} | set(missing)
     first = min((n for n in replicas if n in restarting), key=lambda n: (n not in behind, n), default=None)
     if first in behind:
         return Turn(frozenset(restarting) - {first})
@@ -78,7 +78,7 @@ def turn(
     return Turn(frozenset(restarting), leaves=promoted.instance) if promoted is not None else Turn()
 
 
-def _is_in_step(peer: Peer) -> bool:
+def _is_relied_on(peer: Peer) -> bool:
     return peer.score > 0 and peer.attributes.get(f"{READS}{peer.instance}", "yes") == "yes"
 
 
