@@ -90,10 +90,10 @@ class OperationResults:
     def _is_being_ended(self, op: Op) -> bool:
         """Whether what a monitor looks at is about to be stopped, or only sends clients to a node where the fence of a
         pod has cut them off."""
-        present = self._transitions.run
+        present, spec = self._transitions.run, self._cluster.agents.get(op.agent)
         if present is not None and present.ends(op.name, op.node):
             return True
-        return self._cluster.runs_nothing(op.agent) and op.node in self._fenced()
+        return spec is not None and spec.capabilities.runs_nothing and op.node in self._fenced()
 
     def _record(self, action: GraphAction | None, executed: Result, result: OpResult) -> None:
         fatal = self._cluster.options().start_failure_is_fatal
@@ -221,12 +221,12 @@ class OperationResults:
     def _tell_scheduler(self, result: OpResult, why: str) -> None:
         """At once; of a promotion that has succeeded, once its clients are sent on, where that is all that is left."""
         op = result.op
-        others = [each for each in self._transitions.unfinished if (each.resource, each.task) != (op.name, op.task)]
-        promoted = op.task == "promote" and result.rc is Ocf.OK
-        if promoted and is_left_to_clients(others, self._cluster.runs_nothing):
-            self._transitions.ask_again(why)
-        else:
-            self._transitions.reschedule(why)
+        if op.task == "promote" and result.rc is Ocf.OK:
+            others = [each for each in self._transitions.unfinished if (each.resource, each.task) != (op.name, op.task)]
+            if is_left_to_clients(others, self._cluster.agents):
+                self._transitions.ask_again(why)
+                return
+        self._transitions.reschedule(why)
 
     def _end_orders(self, instance: str, node: str) -> None:
         """An instance is promoted: what an operator has ordered for that is done."""

@@ -175,7 +175,7 @@ class Scheduling:
             then = "what runs where is known"
         elif len((walked := promotions_first(transition, self._refusals.pending)).actions) < len(transition.actions):
             then = "the promotion comes before what else is to be started"
-        walked = monitors_last(beside(walked, busy), self._cluster.runs_nothing)
+        walked = monitors_last(beside(walked, busy), self._cluster.agents)
         if not _is_something(walked):
             log.debug("all_has_to_wait", why=why)
             return None

@@ -86,11 +86,6 @@ class Cluster:
         """The agents that are installed, as the cluster file in force was read with them."""
         return {} if self.file is None else self.file.agents
 
-    def runs_nothing(self, agent: str) -> bool:
-        """Whether the agent of that name only sends clients to what others run."""
-        spec = self.agents.get(agent)
-        return spec is not None and spec.capabilities.runs_nothing
-
     def companions(self, resource: str) -> tuple[str, ...]:
         """The resources that live and move with one, itself included."""
         return self.configured.companions(resource)

@@ -6,17 +6,15 @@ Here all of that shares one process with what the clients wait for, so it comes 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from dataclasses import replace
 
+from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.scheduler.transition import GraphAction, Transition
 
-RunsNothing = Callable[[str], bool]
-"""Whether an agent, by its name, only sends clients somewhere."""
 
-
-def monitors_last(transition: Transition, runs_nothing: RunsNothing) -> Transition:
+def monitors_last(transition: Transition, agents: Agents) -> Transition:
     """The transition in which the monitors of a switchover begin once its clients are sent on.
 
     Not so without a demotion: a promotion may be refused time and again, and monitors must not wait for that.
@@ -30,15 +28,15 @@ def monitors_last(transition: Transition, runs_nothing: RunsNothing) -> Transiti
         if any(action.task in ("start", "stop") and action.resource in roles for action in later):
             continue  # that takes long
         monitors = [a.id for a in later if a.task == "monitor" and a.resource in roles and a.id not in awaited]
-        added += [(action.id, monitor) for action in later if _sends(action, runs_nothing) for monitor in monitors]
+        added += [(action.id, monitor) for action in later if _sends(action, agents) for monitor in monitors]
     return replace(transition, edges=(*edges, *sorted(set(added)))) if added else transition
 
 
-def is_left_to_clients(unfinished: Collection[GraphAction], runs_nothing: RunsNothing) -> bool:
+def is_left_to_clients(unfinished: Collection[GraphAction], agents: Agents) -> bool:
     """Whether all that a transition has still to do, but for monitors, is to tell instances and to send clients on."""
     left = [action for action in unfinished if action.kind != "pseudo" and action.task != "notify"]
-    return bool(left) and all(_sends(action, runs_nothing) for action in left)
+    return bool(left) and all(_sends(action, agents) for action in left)
 
 
-def _sends(action: GraphAction, runs_nothing: RunsNothing) -> bool:
-    return action.task == "start" and action.agent is not None and runs_nothing(action.agent.type)
+def _sends(action: GraphAction, agents: Agents) -> bool:
+    return action.task == "start" and action.agent is not None and capabilities_of(agents, action.agent).runs_nothing
