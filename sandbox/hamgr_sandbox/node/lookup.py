@@ -18,7 +18,7 @@ class Lookup:
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._last: dict[str, Json] = {}
+        self._last: dict[str, Json | None] = {}  # None: it did not exist, as what is optional may not
 
     async def claim(self, namespace: str, name: str) -> Json:
         """A PersistentVolumeClaim. Raises MissingReference, ApiError."""
@@ -61,8 +61,7 @@ class Lookup:
             self._last[path] = await self._client.get(path)
         except ApiError as error:
             if error.code == 404:
-                self._last.pop(path, None)
-                return None
-            if path not in self._last:
+                self._last[path] = None
+            elif path not in self._last:
                 raise
         return self._last[path]
