@@ -17,7 +17,19 @@ from typing import Any, ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, READS, SAVED, SEED, STATE, STOPPED, WITNESS, WRITES, Peer, promotion_score
+from hamgr.executor.sets import (
+    PROMOTED,
+    READS,
+    SAVED,
+    SEED,
+    STATE,
+    STOPPED,
+    UNWATCHED,
+    WITNESS,
+    WRITES,
+    Peer,
+    promotion_score,
+)
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
@@ -349,7 +361,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             login = self._locate(ctx, ctx.number or 0, ctx.instance)
             with Session(login) as session:
                 receives = still_receives(session, master, port_of(ctx))
-            if not receives:
+            if not receives and UNWATCHED not in ctx.meta:
                 stop_reconnecting(login, access(ctx).kube.admit)
         except (pymysql.MySQLError, OSError, Away) as error:
             return ActionResult(Ocf.ERR_GENERIC, said(error))

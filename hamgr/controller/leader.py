@@ -138,6 +138,7 @@ class Leader:
         self.leaving_nodes.announce()
         self._fence_progress.settle()
         self._publish_peers()  # somebody may ask for a switchover before the first round
+        self.node_monitor.ask_witnesses()
 
     def operation_ended(self, result: OpResult) -> None:
         """Record an action's result and go on with the transition, or leave it."""

@@ -188,6 +188,8 @@ class LeaderSession:
             self._audit()
             self._leadership.keep()
             self._leader.advance()
+        elif self._parts.cluster.configuration is not None:
+            self._leader.node_monitor.ask_witnesses()
 
     def do_courtesies(self, *, news: bool) -> None:
         """Parking and the status: what goes wrong there must not cost the leadership, which the next would lose too.

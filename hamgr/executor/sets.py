@@ -22,6 +22,7 @@ __all__ = [
     "STATE",
     "STOPPED",
     "UNPROMOTED",
+    "UNWATCHED",
     "WITNESS",
     "WRITES",
     "NoRecord",
@@ -46,7 +47,10 @@ PREFIXES = (STATE, READS, WRITES, SEED, SAVED)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get
-ready for a failover before it answers."""
+ready for a failover before it answers, unless its meta has `UNWATCHED`."""
+UNWATCHED = "unwatched"
+"""In the meta of `WITNESS`: no monitor runs that would undo anything, as under a new leader or in maintenance. The
+instance is left as it is, and the answer given as soon as it is known."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -152,17 +152,46 @@ def _drained(stage: SetCluster) -> None:
     stage.request("patch", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": False}})
 
 
-def _false_alarm(stage: SetCluster) -> None:
-    """Nothing on the master's host answers any more, but for the master."""
-    host, since = stage.sandbox.host(_host(stage.instance(master=True))), len(stage.events())
-    silent = [ProcessId.of(host.service(name)) for name in (HAMGRD, NODE_AGENT)]
-    for each in silent:
-        each.send(signal.SIGSTOP)
+def _lead_from(stage: SetCluster, node: str) -> None:
+    """Have this node's hamgrd lead, as the only one that is left. It stays until the cluster has been at rest for ten
+    seconds."""
+    others = [stage.sandbox.host(name) for name in stage.sandbox.node_names if name != node]
     try:
-        stage.wait(lambda: any(event.code == "witnessed" for event in stage.events()[since:]), 30, "the replica's word")
+        for host in others:
+            host.kill_service(HAMGRD, stay_down=True)
+        stage.wait(lambda: _members(stage, led_by=node) == [node], 30, f"{node} to lead alone")
     finally:
+        for host in others:
+            host.start_service(HAMGRD)
+    stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+
+
+def _members(stage: SetCluster, led_by: str) -> list[str]:
+    status = stage.status()
+    return [] if status is None or status.leader != led_by else [node.name for node in status.nodes if node.hamgrd]
+
+
+def _false_alarm(*, leads: bool) -> Callable[[SetCluster], None]:
+    """Nothing on the master's host answers any more, but for the master. leads: whether its hamgrd is the leader."""
+
+    def strike(stage: SetCluster) -> None:
+        node = _host(stage.instance(master=True))
+        if leads:
+            _lead_from(stage, node)
+        else:
+            stage.wait(stage.is_led_from_elsewhere, PATIENCE_S, "the leader to leave the master's host")
+        silent = [ProcessId.of(stage.sandbox.host(node).service(name)) for name in (HAMGRD, NODE_AGENT)]
+        since = len(stage.events())
         for each in silent:
-            each.send(signal.SIGCONT)
+            each.send(signal.SIGSTOP)
+        try:
+            assert (stage.leader() == node) is leads
+            stage.wait(lambda: any(one.code == "witnessed" for one in stage.events()[since:]), 30, "the replica's word")
+        finally:
+            for each in silent:
+                each.send(signal.SIGCONT)
+
+    return strike
 
 
 def _all_hosts(stage: SetCluster) -> None:
@@ -272,7 +301,8 @@ def _new_template(stage: SetCluster) -> None:
 
 _ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
 PAIR = (
-    Incident("false alarm about the master's host", _false_alarm, "still sends to", stays=True),
+    Incident("false alarm about the master's host", _false_alarm(leads=False), "still sends to", stays=True),
+    Incident("false alarm about the host of master and leader", _false_alarm(leads=True), "still sends to", stays=True),
     Incident("master killed", _killed, _ITS_DISK, stays=True),
     Incident("master's node drained", _drained, "has written", stays=False),
     Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),

@@ -39,13 +39,17 @@ class NodeMonitor:
         cleared = {name for name in returning if self._fences.cleared(name)}
         observations = {name: self._view(name, len(names) - 1, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
-        memberships = self._cluster_state.memberships
-        self._witnesses.ask([n for n in names if memberships.get(n) in UP and not self._observations.is_heard(n)])
+        self.ask_witnesses()
         return {
             node: (before, now)
-            for node, (before, now) in judge_all(memberships, observations, limits).items()
+            for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
             if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
         }
+
+    def ask_witnesses(self) -> None:
+        """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""
+        up = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
+        self._witnesses.ask([node for node in up if not self._observations.is_heard(node)])
 
     def note_down(self, node: str) -> None:
         """The node is lost or fenced from now on."""

@@ -2,30 +2,39 @@
 
 Their word puts off the verdict that the node is lost, and with it the fence, for `times.witness` and no longer: a
 master that only its replicas reach serves nobody. They are asked all the time while the node's own heartbeats are not
-heard, so the verdict on a node that is really dead waits for no answer. An operator's fence does not ask them.
+heard, so the verdict on a node that is really dead waits for no answer. Only a leader that has just begun to ask, as a
+new one has, waits for the first ones. An operator's fence does not ask them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from math import inf
 
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Primitive
 from hamgr.controller.parts import Parts
+from hamgr.controller.transition.last_start import recorded_params
+from hamgr.controller.tree import values_of
+from hamgr.executor.agent import GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, WITNESS
+from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 
 _ASK_EVERY_S = 0.5
+_FIRST_ANSWER_S = 1.0  # as `WITNESS` promises; a process's first question is its slowest
 _COUNTS_S = 1.5  # from when it was asked for: three questions
 _TIMEOUT_MS = 2000
 
 
 @dataclass(slots=True)
 class _Witness:
-    """One replica; times are monotonic seconds. received_at: when it was asked, if its last answer was yes."""
+    """One replica; times are monotonic seconds. received_at: when it was asked, if its last answer was yes.
+    awaited_until: for so long a verdict waits for its first answer, unless that has come."""
 
+    awaited_until: float
     answer: Future[OpResult] | None = None
     asked_at: float = -inf
     received_at: float = -inf
@@ -42,22 +51,22 @@ class Witnesses:
 
     def ask(self, unheard: Collection[str]) -> None:
         """Take the answers that have come about these nodes, and ask again where it is time."""
-        now, monitors = self._parts.clock(), dict(self._monitors(unheard))
-        self._asked = {key: self._asked.get(key) or _Witness() for key in monitors}
+        now, replicas = self._parts.clock(), dict(self._replicas(unheard))
+        self._asked = {key: self._asked.get(key) or _Witness(now + _FIRST_ANSWER_S) for key in replicas}
         for key, witness in self._asked.items():
             if witness.answer is not None and witness.answer.done():
                 witness.received_at = witness.asked_at if witness.answer.result().rc is Ocf.OK else -inf
-                witness.answer = None
+                witness.answer, witness.awaited_until = None, -inf
             if witness.answer is None and now - witness.asked_at >= _ASK_EVERY_S:
-                question = replace(monitors[key], task=WITNESS, timeout_ms=_TIMEOUT_MS)
-                witness.answer, witness.asked_at = self._parts.executor.look(question), now
+                witness.answer, witness.asked_at = self._parts.executor.look(self._question(replicas[key])), now
 
     def speak_for(self, node: str) -> bool:
         """Whether a node that is lost by all other evidence is given more time. That is told once."""
         now = self._parts.clock()
-        names = [name for (of, name), one in self._asked.items() if of == node and now - one.received_at < _COUNTS_S]
+        asked = {name: one for (of, name), one in self._asked.items() if of == node}
+        names = [name for name, one in asked.items() if now - one.received_at < _COUNTS_S]
         if not names:
-            return False
+            return any(now < one.awaited_until for one in asked.values())
         first, last = self._doubted.get(node, (-inf, -inf))
         if now - last > self._bound_s:  # evidence that flickers does not begin the count anew
             first = now
@@ -69,16 +78,33 @@ class Witnesses:
         self._doubted[node] = (first, now)
         return now - first < self._bound_s
 
-    def _monitors(self, nodes: Collection[str]) -> Iterator[tuple[tuple[str, str], Op]]:
-        """The monitor of each replica that can tell of a master on one of these nodes."""
+    def _replicas(self, nodes: Collection[str]) -> Iterator[tuple[tuple[str, str], Peer]]:
+        """Each replica that can tell of a master on one of these nodes. By the records: a new leader runs nothing."""
         parts = self._parts
-        sets = parts.cluster.configured.unique
-        for op in parts.executor.recurring() if nodes and sets and self._bound_s > 0 else ():
-            if not sets.get(op.resource) or op.agent not in parts.cluster.agents:
+        configured = parts.cluster.configured
+        for resource, is_unique in configured.unique.items() if nodes and self._bound_s > 0 else ():
+            if not is_unique or not self._bears_witness(configured.primitives.get(f"{resource}:0")):
                 continue
-            if WITNESS not in parts.agents.get(op.agent).other_actions():
-                continue
-            peers = parts.peers.of(op.resource)
-            if any((peer.instance, peer.node, peer.role) == (op.name, op.node, UNPROMOTED) for peer in peers):
-                masters = {peer.node for peer in peers if peer.role == PROMOTED} - {op.node}
-                yield from (((node, op.name), op) for node in masters if node in nodes)
+            peers = [peer for peer in parts.peers.of(resource) if not peer.lost]
+            masters = {peer.node for peer in peers if peer.role == PROMOTED and peer.node in nodes}
+            for peer in peers:
+                if peer.role == UNPROMOTED and peer.instance in configured.primitives:
+                    yield from (((node, peer.instance), peer) for node in masters - {peer.node})
+
+    def _bears_witness(self, primitive: Primitive | None) -> bool:
+        if primitive is None or primitive.agent.type not in self._parts.cluster.agents:
+            return False
+        return WITNESS in self._parts.agents.get(primitive.agent.type).other_actions()
+
+    def _question(self, replica: Peer) -> Op:
+        """With the parameters of its start; what is private is on no record, and taken from the configuration."""
+        parts, name, node = self._parts, replica.instance, replica.node
+        primitive = parts.cluster.configured.primitives[name]
+        params = values_of(primitive)
+        public = recorded_params(primitive.agent, params, parts.agents)
+        params = {key: value for key, value in params.items() if key not in public} | dict(replica.params)
+        meta = {GLOBALLY_UNIQUE: "true"}
+        if not any(op.lane == (name, node) for op in parts.executor.recurring()):
+            meta[UNWATCHED] = "true"
+        agent = primitive.agent.type
+        return Op(base_of(name), agent, WITNESS, node, name, timeout_ms=_TIMEOUT_MS, params=params, meta=meta)

@@ -5,9 +5,10 @@ from __future__ import annotations
 import dataclasses
 import json
 from collections.abc import Callable
+from concurrent.futures import Future
 
 import pytest
-from fixtures.leader_world import World
+from fixtures.leader_world import ModelExecutor, World
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.record import SetRecord
@@ -41,7 +42,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
-from hamgr.executor.sets import PROMOTED, SAVED, SEED, UNPROMOTED, WITNESS, Peer
+from hamgr.executor.sets import PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
 from hamgr.scheduler import schedule
@@ -786,6 +787,76 @@ def test_nothing_is_delayed_once_replicas_receive_no_more(witnessed: World) -> N
     witnessed.lose(master_of(witnessed).node)
     witnessed.advance()
     assert witnessed.fences
+
+
+def lose_the_leader_with(world: World, node: str, monkeypatch: pytest.MonkeyPatch) -> list[tuple[Op, Future[OpResult]]]:
+    """Another one leads, and finds that node's member lease gone. Its questions, for the test to answer."""
+    asked: list[tuple[Op, Future[OpResult]]] = []
+
+    def look(_executor: ModelExecutor, op: Op) -> Future[OpResult]:
+        asked.append((op, Future()))
+        return asked[-1][1]
+
+    monkeypatch.setattr(ModelExecutor, "look", look)
+    world.lose(node)
+    world.lead()
+    return asked
+
+
+def test_a_new_leader_hears_the_witnesses_before_it_fences(witnessed: World) -> None:
+    node = master_of(witnessed).node
+    witnessed.lose(node)
+    witnessed.lead()
+    rounds(witnessed, 4.8)
+    assert not witnessed.fences
+    rounds(witnessed, 0.6)
+    assert [record.target.node for record in witnessed.fencer.running.values()] == [node]
+
+
+@pytest.mark.parametrize(
+    ("answers", "fenced_after_s"),
+    [((Ocf.NOT_RUNNING, Ocf.ERR_GENERIC), 0.3), ((Ocf.NOT_RUNNING,), 1.0), ((), 1.0), ((Ocf.OK,), 1.5)],
+    ids=["all say no", "one is silent", "all are silent", "one says yes, and then no more"],
+)
+def test_a_new_leader_waits_for_the_first_answers_a_second_at_most(
+    witnessed: World, monkeypatch: pytest.MonkeyPatch, answers: tuple[Ocf, ...], fenced_after_s: float
+) -> None:
+    asked, began = lose_the_leader_with(witnessed, master_of(witnessed).node, monkeypatch), witnessed.time
+    assert len(asked) == 2, "before its first round, which waits until late requests are void"
+    witnessed.advance(0.25)
+    for (op, future), rc in zip(asked, answers, strict=False):
+        future.set_result(OpResult(op, rc, ExecStatus.DONE))
+    while not witnessed.fences and witnessed.time < began + 10:
+        witnessed.advance(1 / 16)
+    assert witnessed.time - began == pytest.approx(fenced_after_s, abs=0.02)
+
+
+def test_a_new_leader_waits_for_nobody_where_no_master_is_concerned(
+    witnessed: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    replica = next(peer for peer in witnessed.parts.peers.of("db") if peer.role == UNPROMOTED)
+    for world, node in ((witnessed, replica.node), World.serving()):
+        lose_the_leader_with(world, node, monkeypatch)
+        world.advance(0)
+        assert [record.target.node for record in world.fencer.running.values()] == [node]
+
+
+def test_a_witness_is_asked_as_it_was_started_and_told_when_no_monitor_looks_after_it(witnessed: World) -> None:
+    witnessed.apply(TEXT.replace("{id: db, agent: dummy}", "{id: db, agent: dummy, params: {fake: 'of-{instance}'}}"))
+    witnessed.settle()
+    rounds(witnessed, 1)
+    replicas = [peer for peer in witnessed.parts.peers.of("db") if peer.role == UNPROMOTED]
+
+    def last_asked() -> list[tuple[str, str, str, bool]]:
+        found = {op.name: op for op in witnessed.executor.looked}
+        return [(op.name, op.node, op.params["fake"], UNWATCHED in op.meta) for _, op in sorted(found.items())]
+
+    witnessed.executor.looked.clear()
+    rounds(witnessed, 1)
+    assert last_asked() == [(peer.instance, peer.node, f"of-{peer.number}", False) for peer in replicas]
+    witnessed.text = witnessed.text.replace("of-", "not-yet-")
+    witnessed.lead()
+    assert last_asked() == [(peer.instance, peer.node, f"of-{peer.number}", True) for peer in replicas]
 
 
 def test_nobody_speaks_for_the_node_of_a_replica(witnessed: World) -> None:

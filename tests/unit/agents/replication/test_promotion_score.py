@@ -18,7 +18,7 @@ from hamgr_agents.replication.tending import State
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
+from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, Peer
 from hamgr.kube.errors import NotFound
 
 MASTER, REPLICA = Peer("db:0", 0, "n1", PROMOTED), Peer("db:1", 1, "n2", UNPROMOTED)
@@ -162,14 +162,16 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
     assert files["diverged-0-2-3607"] == "0-1-6"
 
 
-@pytest.mark.parametrize("receives", [True, False])
-def test_a_witness_that_hears_nothing_gets_ready_for_a_failover(
-    monkeypatch: pytest.MonkeyPatch, receives: bool
+@pytest.mark.parametrize(
+    ("receives", "meta", "stops"), [(True, {}, False), (False, {}, True), (False, {UNWATCHED: "true"}, False)]
+)
+def test_a_witness_that_hears_nothing_gets_ready_for_a_failover_if_a_monitor_would_undo_that(
+    monkeypatch: pytest.MonkeyPatch, receives: bool, meta: dict[str, str], stops: bool
 ) -> None:
     agent, stop = ReplicatedMariaDbAgent(), Mock()
     monkeypatch.setattr(mariadb_replicated, "Session", MagicMock())
     monkeypatch.setattr(mariadb_replicated, "still_receives", lambda *_: receives)
     monkeypatch.setattr(mariadb_replicated, "stop_reconnecting", stop)
     monkeypatch.setattr(agent, "_locate", Mock())
-    result = agent.witness(ActionContext("db", "n2", instance="db:1", kube=Mock(), cache=Mock()))
-    assert (result.rc is Ocf.OK, stop.called) == (receives, not receives)
+    result = agent.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
+    assert (result.rc is Ocf.OK, stop.called) == (receives, stops)
