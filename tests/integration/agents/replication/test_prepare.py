@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -184,6 +185,24 @@ def test_an_empty_disk_gets_a_copy_and_replicates_from_there(databases: Database
     assert not made.look(1).state.beyond(made.look(0).state)  # the copy has left no trace on its donor
     written(made, 0, first=2_000_000)
     wait_until(lambda: len({str(each.sql("CHECKSUM TABLE app.t")) for each in made.databases}) == 1)
+
+
+def test_data_from_a_snapshot_stay_unless_a_copy_is_still_ordered(databases: Databases) -> None:
+    made = ReplicatedSet(databases(2))
+    made.promote(0)
+    made.settle()
+    master, replica = made.databases
+    replica.kill()
+    shutil.rmtree(replica.data)
+    master.signal(signal.SIGSTOP)
+    shutil.copytree(master.data, replica.data)
+    master.signal(signal.SIGCONT)
+    mark = replica.data / "of-the-snapshot"
+    mark.touch()
+    with donor(master) as address:
+        assert (prepare(replica, donors=address), mark.exists()) == ("", True)
+        assert "the copy is in place" in prepare(replica, donors=address, seed="order-1")
+    assert not mark.exists()
 
 
 def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(databases: Databases) -> None:
