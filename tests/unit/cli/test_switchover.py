@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import io
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 
 from hamgr.api.events import Event
-from hamgr.api.requests import Switched
+from hamgr.api.requests import Switched, Switchover
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
-from hamgr.cli import switching
+from hamgr.cli import switching, switchover
 from hamgr.cli.exits import CommandError
 
 
@@ -45,3 +47,23 @@ def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: 
     store: Any = None
     with pytest.raises(CommandError, match="all is as it was: new reason"):
         switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), [old])
+
+
+@pytest.mark.parametrize(
+    ("options", "accepted"),
+    [((), [False]), (("--yes",), [False]), (("--accept-loss",), []), (("--accept-loss", "--yes"), [True])],
+)
+def test_a_loss_is_accepted_only_by_who_says_so_and_confirms_it(
+    monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], accepted: list[bool]
+) -> None:
+    ordered: list[Switchover] = []
+
+    def switch(_store: object, order: Switchover, _output: str) -> tuple[None, float]:
+        ordered.append(order)
+        return None, 0.3
+
+    monkeypatch.setattr(switchover, "target", lambda _: None)
+    monkeypatch.setattr(switchover, "open_store", lambda _: io.StringIO())
+    monkeypatch.setattr(switchover, "switch", switch)
+    CliRunner().invoke(switchover.switchover, ["set", "n2", *options])
+    assert ordered == [Switchover("set", "n2", 30.0, accept_loss) for accept_loss in accepted]
