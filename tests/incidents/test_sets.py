@@ -47,7 +47,8 @@ class Incident:
     strike: Callable[[SetCluster], None]
     told: str | None = None
     stays: bool | None = None
-    cuts_off: bool = False  # a client beside the old master goes on writing
+    cuts_off: bool = False  # a client beside the old master goes on writing, as root
+    may_diverge: bool = False  # the old master may have committed what no client was told of
 
 
 # -- what the incidents are made of ------------------------------------------------------------------------------------
@@ -305,7 +306,14 @@ PAIR = (
     Incident("false alarm about the host of master and leader", _false_alarm(leads=True), "still sends to", stays=True),
     Incident("master killed", _killed, _ITS_DISK, stays=True),
     Incident("master's node drained", _drained, "has written", stays=False),
-    Incident("kubelet restarts the old master", _started_by_the_kubelet, _PROMOTED, stays=False, cuts_off=True),
+    Incident(
+        "kubelet restarts the old master",
+        _started_by_the_kubelet,
+        _PROMOTED,
+        stays=False,
+        cuts_off=True,
+        may_diverge=True,  # a plain start commits what was waiting for a replica at the crash
+    ),
     Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
@@ -349,6 +357,14 @@ def test_three(three, number):
     _played(three, THREE[number], number)
 
 
+def _reseed_if_kept_out(stage: SetCluster, name: str, since: int) -> None:
+    """As an operator does, once the ledger has what the instance had alone."""
+    stage.wait(lambda: stage.quiet() or "kept out" in stage.state(name), PATIENCE_S, f"{name} to be back")
+    if "kept out" in stage.state(name):
+        stage.wait(lambda: any(event.code == "diverged" for event in stage.events()[since:]), 30, "the ledger")
+        stage.order("reseed", name)
+
+
 def _played(stage: SetCluster, incident: Incident, number: int) -> None:
     stage.wait(stage.quiet, PATIENCE_S, stage.calm)
     before, began = stage.instance(master=True)["metadata"]["labels"]["hamgr.io/instance"], len(stage.events())
@@ -365,6 +381,8 @@ def _played(stage: SetCluster, incident: Incident, number: int) -> None:
     )
     assert result.back, told
     assert (result.found, result.duplicates, result.second_writer) == (result.acked, 0, False), told
+    if incident.may_diverge:
+        _reseed_if_kept_out(stage, f"mariadb:{before}", began)
     stage.wait_until_alike()
     now = stage.instance(master=True)["metadata"]["labels"]["hamgr.io/instance"]
     assert incident.stays is None or (now == before) is incident.stays, told

@@ -1,7 +1,8 @@
 """The pod of an instance of a replicated set: the operator's template, and what hamgr adds to it.
 
 The server's container stays as it is but for arguments, so a restart of it by its kubelet is a plain one: read-only,
-following nobody. What may happen to the data only once is done by an init container, which runs when the pod starts.
+following nobody, acknowledging nothing alone. What may happen to the data only once is done by an init container, which
+runs when the pod starts.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Any
 
 from hamgr.kube.objects import Obj
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
-from hamgr_agents.replication.settings import server_arguments
+from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
@@ -75,7 +76,8 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     spec = made["spec"]
     main = _container(spec, server.container)
     data = _data_directory(spec, main)
-    arguments = server_arguments(instance.number, log=server.log, threads=server.threads)
+    _refuse_init_file(main)
+    arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
     if server.tls:
         _mount_certificates(spec, main, server.tls)
         arguments += certificate_arguments(CERTIFICATES)
@@ -94,6 +96,8 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *arguments],
         "env": [
             *variables,
+            {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
+            {"name": "HAMGR_AT_START", "value": AT_START},
             {"name": REPLACED, "value": instance.replaced},
             {"name": "HAMGR_SEED", "value": instance.seed},
             {
@@ -138,6 +142,16 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
     """Arguments of a server whose certificates are in this folder."""
     files = {"ssl-ca": "ca.crt", "ssl-cert": "tls.crt", "ssl-key": "tls.key"}
     return tuple(f"--{name}={folder}/{file}" for name, file in files.items())
+
+
+def _refuse_init_file(main: Obj) -> None:
+    """A server runs only one, the last that is named."""
+    for word in (*(main.get("command") or []), *(main.get("args") or [])):
+        if str(word).replace("_", "-").startswith("--init-file"):
+            raise TemplateError(
+                f"container {main['name']} has {word}, but a replicated server's init file is hamgr's: "
+                "put settings into my.cnf, and run other statements on the master"
+            )
 
 
 def _mount_certificates(spec: Obj, main: Obj, secret: str) -> None:

@@ -3,7 +3,8 @@
 # the binary log), HAMGR_REPLACED (the failover by which this instance ceased to be the master, TERM@POSITION),
 # HAMGR_SEED (why the data is to be replaced by a copy: a name, empty for new volumes alone), HAMGR_DONORS (who gives one,
 # HOST:PORT ...), HAMGR_KEY (their password), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
-# HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is).
+# HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
+# server's init file, and its text).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
@@ -187,6 +188,7 @@ seed() {
     say "the copy is in place"
 }
 
+noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||
     { [ -n "${HAMGR_SEED:-}" ] && ! noted hamgr-seeded "$HAMGR_SEED"; }; then

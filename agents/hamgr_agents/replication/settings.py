@@ -4,9 +4,15 @@ from __future__ import annotations
 
 _FOR_EVER_MS = 18446744073709551615
 
+INIT_FILE = "hamgr-init.sql"
+"""In the data directory: it has `AT_START`, which a server runs before it lets anybody in."""
+AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking;"
+"""`read_only` does not bind root: so until hamgr has given a server its part, a commit waits for a replica. That is no
+argument, since an image's entry point fills a new data directory by a server with the same arguments and no network."""
 
-def server_arguments(number: int, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
-    """Arguments of mariadbd for instance ``number``. log: base name of the binary log.
+
+def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
+    """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
     Every start is read-only and follows nobody until hamgr says so. Names of files are given,
     since their defaults contain the host's name, and an instance's pod is called otherwise on each node.
@@ -16,6 +22,7 @@ def server_arguments(number: int, *, log: str = "mysql-bin", threads: int = 4) -
         "read-only": 1,
         "skip-slave-start": 1,
         "event-scheduler": "OFF",
+        "init-file": f"{data}/{INIT_FILE}",
         "log-bin": log,
         "relay-log": "relay-bin",
         "log-slave-updates": 1,

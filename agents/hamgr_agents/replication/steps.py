@@ -81,7 +81,7 @@ def follow(session: Session, source: Source) -> None:
     if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
         _count_as_applied(session)
-    session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")  # on a replica it would stop what is applied
+    _apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
     to = (
@@ -100,6 +100,11 @@ def follow(session: Session, source: Source) -> None:
     # The period last: each CHANGE MASTER that does not name it sets it back.
     session.run(f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
     session.run("START SLAVE")
+
+
+def _apply_without_waiting(session: Session) -> None:
+    """A server that was just started, or was the master, would wait for a replica of its own with what it applies."""
+    session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
 
 
 def _count_as_applied(session: Session) -> None:
@@ -285,6 +290,7 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
         return 0
     file, start = first
     threads = int(session.one("SELECT @@slave_parallel_threads"))
+    _apply_without_waiting(session)
     session.run("SET GLOBAL slave_parallel_threads = 0")  # the server would crash with more
     try:
         session.run("CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s", file, start)

@@ -17,7 +17,7 @@ from fixtures.databases import Database, free_port, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, Writer
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
-from hamgr_agents.replication.settings import server_arguments
+from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 
 pytestmark = [
@@ -32,13 +32,16 @@ Databases = Callable[[int], list[Database]]
 
 def prepare(database: Database, **variables: str) -> str:
     """Run the init container's script on a stopped database; what it says."""
+    arguments = server_arguments(database.number, str(database.data))
     done = subprocess.run(
-        ["sh", "-c", (SCRIPTS / "prepare.sh").read_text(), "hamgr-prepare", *server_arguments(database.number)],
+        ["sh", "-c", (SCRIPTS / "prepare.sh").read_text(), "hamgr-prepare", *arguments],
         env={
             "PATH": os.environ["PATH"] + ":/usr/sbin:/sbin",
             "HAMGR_DATA": str(database.data),
             "HAMGR_LOG": "mysql-bin",
             "HAMGR_KEY": "follow",
+            "HAMGR_INIT_FILE": INIT_FILE,
+            "HAMGR_AT_START": AT_START,
             **{f"HAMGR_{name.upper()}": value for name, value in variables.items()},
         },
         capture_output=True,
@@ -309,3 +312,18 @@ def test_a_copy_that_is_interrupted_or_not_whole_never_counts_and_is_made_again(
     new.start()
     made.settle()
     assert new.ids() == made.databases[0].ids()
+
+
+def test_an_entry_point_fills_a_new_disk_without_waiting_for_a_replica(databases: Databases) -> None:
+    """That of the official image has a server without a network, and with all arguments, log `CREATE DATABASE`."""
+    (database,) = databases(1)
+    database.kill()
+    (database.data / INIT_FILE).unlink()
+    prepare(database)
+    client = ["mariadb", "--no-defaults", f"--socket={database.home}/s", "-uroot", "-psecret", "-e"]
+    database.launch("--skip-networking")
+    wait_until(lambda: subprocess.run([*client, "DO 1"], capture_output=True, check=False).returncode == 0)
+    subprocess.run([*client, "CREATE DATABASE first"], timeout=20, check=True)
+    database.kill()
+    database.start()
+    assert database.sql("SELECT @@gtid_binlog_pos, @@rpl_semi_sync_master_enabled") == [("0-1-1", 1)]

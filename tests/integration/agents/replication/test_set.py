@@ -8,6 +8,7 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -391,6 +392,59 @@ def test_a_frozen_master_acknowledges_nothing_once_it_was_replaced(databases: Da
     with late.cursor() as cursor, pytest.raises(pymysql.OperationalError):
         cursor.execute("INSERT INTO app.t VALUES (-1, 0)")
     assert -1 not in made.databases[1].ids()
+
+
+def root_writes(database: Database, number: int) -> Future[object]:
+    """A commit that `read_only` does not keep out, once it is in the binary log."""
+    before = database.sql("SELECT @@gtid_binlog_pos")
+
+    def write() -> object:
+        with Session(database.login(bound_s=60)) as session:
+            return session.rows(f"INSERT INTO app.t VALUES ({number}, 0)")
+
+    pool = ThreadPoolExecutor(1)
+    answer = pool.submit(write)
+    pool.shutdown(wait=False)
+    wait_until(lambda: database.sql("SELECT @@gtid_binlog_pos") != before)
+    return answer
+
+
+def test_a_master_that_its_kubelet_has_restarted_acknowledges_nothing_alone_not_even_to_root(
+    databases: Databases,
+) -> None:
+    """It is cut off, and replaced: what it had told root since its restart was lost."""
+    made = started(databases, 2)
+    old, new = made.databases
+    written(made, 0)
+    new.sql("STOP SLAVE IO_THREAD")
+    old.kill()
+    old.start()
+    answer = root_writes(old, -1)
+    wait_until(lambda: answer.done() or made.look(0).waits_s > 0.2)
+    old.kill()
+    made.gone = {0}
+    made.promote(1)
+    assert -1 not in new.ids()
+    assert isinstance(answer.exception(10), pymysql.OperationalError)
+
+
+@pytest.mark.parametrize("degrade", [True, False])
+def test_what_root_writes_to_a_restarted_master_is_acknowledged_once_it_goes_on(
+    databases: Databases, degrade: bool
+) -> None:
+    made = started(databases, 2)
+    made.terms = replace(made.terms, degrade=degrade)
+    master, replica = made.databases
+    master.kill()
+    wait_until(lambda: made.look(1).replication.code != 0)
+    replica.sql("STOP SLAVE IO_THREAD")
+    master.start()
+    answer = root_writes(master, -1)
+    assert "goes on as the master" in made.promote(0).reason
+    assert not answer.done()
+    made.settle()
+    answer.result(10)
+    wait_until(lambda: -1 in replica.ids())
 
 
 def test_commits_that_wait_do_not_keep_the_replica_away_for_ever(databases: Databases) -> None:

@@ -66,6 +66,14 @@ def test_a_parked_pod_is_not_outdated_because_others_have_new_addresses() -> Non
     assert first == later != seeded
 
 
+@pytest.mark.parametrize("word", ["--init-file=/etc/mine.sql", "--init_file"])
+def test_an_init_file_of_the_template_is_refused_and_not_passed_over(word: str) -> None:
+    (main,) = TEMPLATE["spec"]["containers"]
+    template = {"spec": {**TEMPLATE["spec"], "containers": [{**main, "args": [word]}]}}
+    with pytest.raises(TemplateError, match="init file is hamgr's"):
+        with_instance(template, Instance(0), SERVER)
+
+
 def test_a_server_without_a_disk_of_its_own_is_refused() -> None:
     with pytest.raises(TemplateError, match="mounts no claim"):
         with_instance({"spec": {"containers": [{"name": "mariadb", "image": "mariadb"}]}}, Instance(0), SERVER)
