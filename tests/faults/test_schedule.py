@@ -106,3 +106,12 @@ def test_a_set_is_struck_by_what_it_has_and_its_replica_often_falls_silent_befor
     silent = [each for each in schedules if each.faults and each.faults[0].where == STANDBY and each.faults[0].lasts_s]
     assert len(silent) > len(SEEDS) / 5
     assert all(list(each.faults) == sorted(each.faults, key=lambda fault: fault.at_s) for each in schedules)
+
+
+def test_a_master_is_often_lost_while_its_disk_alone_has_the_last_writes() -> None:
+    """By chance that came about so seldom that the promotion of a replica which lacks them went unnoticed."""
+    found = [each.faults for each in map(for_a_set, SEEDS) if any(fault.when_alone for fault in each.faults)]
+    assert len(found) > len(SEEDS) / 8
+    assert {(replica.where, master.where, master.when_alone) for replica, master, *_ in found} == {
+        (STANDBY, ACTIVE, True)
+    }

@@ -341,6 +341,13 @@ class Harness:
             return False
         return any(kept.value["outcome"] == Outcome.PENDING for kept in records)
 
+    def goes_on_alone(self) -> bool:
+        """Whether it is on record that a set's master may acknowledge alone; False also when etcd is silent."""
+        try:
+            return any(kept.value["alone"] for kept in self.past.read("state/sets/", timeout_s=_GLANCE_S))
+        except (OSError, ValueError):
+            return False
+
     def ask(self, request: Request[Any], timeout_s: float = _REQUEST_TIMEOUT_S) -> None:
         """Ask the leader for something and wait for the answer. Raises StoreError."""
         requests = Requests(self.store)

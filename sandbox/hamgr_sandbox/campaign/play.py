@@ -31,7 +31,8 @@ _CLEAN_UP_EVERY_S = 4.0
 _LOOK_S = 0.25
 _READS = 3
 _WHOLE_FOR_S = 1.0  # one look may see what was true before
-_FENCE_PATIENCE_S = 8.0  # for the fence that a fault is to strike in the middle of
+_CUE_PATIENCE_S = 8.0  # for what a fault is to strike in the middle of
+_WRITES_ALONE_S = 0.3  # after that is on record: the master is told, and clients write
 _GLANCE_EVERY_S = 0.03
 _STOPPED_FOR_S = 4.0  # longer than Kubernetes needs to attach a free disk and start a pod that waits for it
 _OF_THE_PAST = ("fence-failed",)  # codes of findings that nothing but another fence would end
@@ -309,17 +310,26 @@ def run(harness: Harness, schedule: Schedule) -> list[Struck]:
             _quietly(what)
             continue
         now = time.monotonic() - began
-        if what.mid_fence and not harness.fence_under_way(revision):
-            if now < what.at_s + _FENCE_PATIENCE_S:
+        if awaited := _awaited(harness, what, revision):
+            if now < what.at_s + _CUE_PATIENCE_S:
                 heapq.heappush(due, (now + _GLANCE_EVERY_S, next(order), what))
             else:
-                struck.append(Struck(what, "", "no fence was to be seen"))
+                struck.append(Struck(what, "", awaited))
             continue
+        if what.when_alone:
+            time.sleep(_WRITES_ALONE_S)
         done, undo = _strike(harness, what)
         struck.append(done)
         if undo is not None:
             heapq.heappush(due, (time.monotonic() - began + what.lasts_s, next(order), undo))
     return struck
+
+
+def _awaited(harness: Harness, fault: Fault, since: int) -> str:
+    """Why it is not the time for a fault yet; empty: it is. since: the revision of etcd at which its schedule began."""
+    if fault.mid_fence and not harness.fence_under_way(since):
+        return "no fence was to be seen"
+    return "no master went on alone" if fault.when_alone and not harness.goes_on_alone() else ""
 
 
 def _strike(harness: Harness, fault: Fault) -> tuple[Struck, Undo | None]:

@@ -191,6 +191,8 @@ _IN_A_SET = {
 }
 """What strikes a replicated set in place of what it has not."""
 _REPLICA_FIRST = 0.3  # the share of a set's schedules in which the replica falls silent just before the first fault
+_ALONE_FIRST = 0.2  # the share of a set's schedules that begin with the loss of a master which acknowledges alone
+_AFTER_ALONE_S = 3.0  # when the other faults of these begin: about when it is decided who goes on
 _PLACELESS = {
     Kind.ETCD_FROZEN,
     Kind.ETCD_KILLED,
@@ -246,8 +248,8 @@ class Fault:
     """One fault. Times are seconds since the schedule's begin. `where`: a node, ACTIVE, LEADER, STANDBY, or empty.
 
     lasts_s: until it is undone; 0 when there is nothing to undo. peer, direction: of a partition. mid_fence: it strikes
-    not at its time but in the middle of the first fence that is under way from then on. request: which one is late,
-    counted from 1.
+    not at its time but in the middle of the first fence that is under way from then on. when_alone: it strikes once a
+    master has acknowledged writes alone. request: which one is late, counted from 1.
     """
 
     kind: Kind
@@ -257,11 +259,13 @@ class Fault:
     peer: str = ""
     direction: str = ""
     mid_fence: bool = False
+    when_alone: bool = False
     request: int = 0
 
     def __str__(self) -> str:
         words = [f"{self.at_s:.2f} s"]
         words += ["mid-fence"] if self.mid_fence else []
+        words += ["when alone"] if self.when_alone else []
         words += [str(self.kind), self.where]
         words += [f"number {self.request}"] if self.request else []
         words += [f"from {self.peer} ({self.direction})"] if self.peer else []
@@ -305,14 +309,25 @@ def for_a_set(seed: int) -> Schedule:
         replace(fault, kind=_IN_A_SET[fault.kind], where="", lasts_s=0.0) if fault.kind in _IN_A_SET else fault
         for fault in drawn.faults
     ]
-    chance = random.Random(f"replica of {seed}")
-    if faults and chance.random() < _REPLICA_FIRST:
+    alone, chance = random.Random(f"alone of {seed}"), random.Random(f"replica of {seed}")
+    if alone.random() < _ALONE_FIRST:
+        late = [replace(fault, at_s=round(fault.at_s + _AFTER_ALONE_S, 2)) for fault in faults]
+        faults = [*_lost_alone(alone), *late]
+    elif faults and chance.random() < _REPLICA_FIRST:
         kind = chance.choice((Kind.NODE_FROZEN, Kind.PARTITIONED))
         silent = replace(_draw_kind(chance, kind, STANDBY, _WINDOW_S), lasts_s=round(chance.uniform(1.0, 6.0), 2))
         before_s = round(chance.uniform(0.0, 1.4), 2)  # mostly less than it takes until the master goes on alone
         late = [replace(fault, at_s=round(fault.at_s + before_s, 2)) for fault in faults]
         faults = [replace(silent, at_s=faults[0].at_s), *late]
     return replace(drawn, faults=tuple(faults))
+
+
+def _lost_alone(chance: random.Random) -> list[Fault]:
+    """The replica goes, and then the master's node, whose disk alone has the last writes: nobody may be promoted."""
+    replica = Fault(chance.choice((Kind.POD_DELETED, Kind.POD_FORCE_DELETED)), 0.0, where=STANDBY)
+    kind, lasts_s = chance.choice((Kind.NODE_CRASHED, Kind.PARTITIONED)), round(chance.uniform(5.0, 9.0), 2)
+    master = Fault(kind, 0.0, lasts_s, ACTIVE, when_alone=True)
+    return [replica, replace(master, peer="all", direction="both") if kind is Kind.PARTITIONED else master]
 
 
 def _orders(chance: random.Random) -> tuple[list[Fault], Fault | None]:
