@@ -1,4 +1,4 @@
-"""How long writes are away in the faults and planned changes that `make demo` does not play.
+"""How long writes are away in the faults and planned changes that `make demo` does not play, or not in one run.
 
     python bench/outages.py [NAME ...] [--runs N] [--dir DIR]
 
@@ -146,6 +146,8 @@ def _compare(stage: DemoCluster, _hit: str = "") -> None:
 CASES = {
     "move": Case(_move),
     "second-crash": Case(_kill, before=_kill_and_await, rest_s=_CRASH_LOOP_S),
+    "host": Case(_crash, _start, at_rest=True),
+    "host-of-master": Case(_crash, _start, application=REPLICATED, at_rest=True),
     "host-with-leader": Case(_crash_with_leader, _start, _move_to_leader),
     "host-with-etcd": Case(_crash_with_etcd, _start, etcd_members=3, at_rest=True),
     "api-away": Case(_api_away),
