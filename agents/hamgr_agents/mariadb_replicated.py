@@ -18,6 +18,7 @@ from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import (
+    ALONE,
     PROMOTED,
     READS,
     SAVED,
@@ -427,6 +428,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                     "for space on its disk, at which it looks once a minute" if seen.without_space else ""
                 )
                 attributes = {**_attributes(ctx, _MASTER, state.told, "yes"), **_writes(ctx, writes)}
+                attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes)
             state = tend_replica(group, self._since)

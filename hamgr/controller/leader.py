@@ -237,6 +237,7 @@ class Leader:
             self._executor.poke_agents([n for n, spec in agents if ENDPOINT_SLICE.name in spec.capabilities.watches])
             for name in changed:  # replicas part from a lost master while it is being fenced
                 self._executor.poke(name)
+                self._refusals.expect(self._peers.of(name))
 
     def _judge_nodes(self) -> None:
         if self._cluster.configuration is None:

@@ -14,6 +14,7 @@ from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 
 __all__ = [
+    "ALONE",
     "PREFIXES",
     "PROMOTED",
     "READS",
@@ -43,7 +44,10 @@ own; the value says why. It is started again then, and its agent gets the order 
 SAVED = "saved-"
 """Prefix of an attribute that lists what an instance had and the set went on without, and where it is kept. Each new
 value is an event."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED)
+ALONE = "alone-"
+"""Prefix of an attribute of a promoted instance from which no other could take over at once. Should its node be
+lost, it is started elsewhere right away, and not only after another one has refused its promotion."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -57,6 +57,7 @@ class Replica:
     armed: bool = False
     gone: bool = False
     since_s: float = 0.0  # how long the trouble has lasted; infinite where patience is of no use
+    behind_s: float = 0.0  # with applying what it has received
 
     def receives(self) -> bool:
         return not self.trouble and not self.gone
@@ -92,6 +93,13 @@ def next_step(
         if acknowledging and (number not in replicas or replicas[number].gone):
             return Step(Do.DISARM, number)
     return None
+
+
+def is_alone(record: SetRecord, replicas: Mapping[int, Replica], lag_s: float) -> bool:
+    """Whether the master's own disk would be the way back, were its node lost now: no replica is sure to have all that
+    was acknowledged, or each that has is more than ``lag_s`` behind with applying it."""
+    near = (r.receives() and r.behind_s <= lag_s for n, r in replicas.items() if n in record.armed)
+    return bool(record.alone) or not any(near)
 
 
 def _why_alone(away: list[Replica]) -> str:

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass, field, replace
 from math import inf
 
-from hamgr_agents.replication.care import Do, Master, Replica, Step, next_step
+from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
@@ -59,6 +59,7 @@ class State:
     apart: its own transactions, which the master never had; empty: none. fit: it may be promoted by choice. writes: of
     the master, why they wait; empty: they do not. stranded: it has nothing of its own and cannot get on from the
     master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
+    alone: of the master, that nobody could take over from it at once.
     """
 
     told: str = ""
@@ -69,6 +70,7 @@ class State:
     writes: str = ""
     stranded: bool = False
     masters: Writers = field(default_factory=Writers)
+    alone: bool = False
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -91,14 +93,16 @@ def tend_master(group: Group, since: Since) -> State:
         replicas = _replicas(group, record, since)
         master = Master(seen.waits, seen.written, seen.waits_s)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
+        alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None:
-            return _missing(record, seen, replicas)
+            return replace(_missing(record, seen, replicas), alone=alone)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
                 _take(group, session, step, replicas)
         except (NotYet, Away) as error:
-            return State(f"{_name(group, step.number)}: {error}")
-    return State(group.record().alone)
+            return State(f"{_name(group, step.number)}: {error}", alone=alone)
+    why = group.record().alone
+    return State(why, alone=bool(why))
 
 
 def _is_led_from_here(group: Group, record: SetRecord) -> bool:
@@ -149,7 +153,8 @@ def _replica(group: Group, number: int) -> Replica:
         trouble = f"does not replicate: {now.trouble or now.io}"
     else:
         trouble = ""
-    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges)
+    behind_s = (now.behind_s if now else None) or 0.0
+    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=behind_s)
 
 
 def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replica]) -> None:

@@ -6,7 +6,7 @@ refuses to be demoted. Nothing has changed then, and so the scheduler would orde
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from hamgr.cib import history
@@ -14,6 +14,7 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState
 from hamgr.controller.transition.followers import found_in_role
+from hamgr.executor.sets import ALONE, PROMOTED, Peer
 from hamgr.scheduler.transition import Transition
 
 _PAUSE_S = 2.0
@@ -28,6 +29,7 @@ class Refusals:
         """clock: monotonic seconds."""
         self._clock = clock
         self._told: dict[tuple[str, str], str] = {}  # (instance, task): the last reason
+        self._alone: set[str] = set()  # promoted instances that have said so last
         self._due: float | None = None
         self._rests: dict[str, tuple[float, float]] = {}  # primitive: until when, and for how long
 
@@ -36,6 +38,20 @@ class Refusals:
         self._due = self._clock() + _PAUSE_S
         known, self._told[instance, task] = self._told.get((instance, task)), why
         return known != why
+
+    def expect(self, peers: Iterable[Peer]) -> None:
+        """Count promotions as refused where a promoted instance is lost from which nobody could take over at once.
+
+        peers: the instances of a set, each time that something of them is new: a lost node's attributes are gone.
+        """
+        for peer in peers:
+            if peer.role == PROMOTED and peer.lost:
+                if peer.instance in self._alone:
+                    self._told.setdefault((peer.instance, "promote"), "")
+            elif peer.role == PROMOTED and peer.attributes.get(f"{ALONE}{peer.instance}"):
+                self._alone.add(peer.instance)
+            else:
+                self._alone.discard(peer.instance)
 
     def rest(self, instance: str) -> bool:
         """A demotion was refused: its set is left alone for a while, twice as long each time in a row.

@@ -42,7 +42,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
-from hamgr.executor.sets import PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
+from hamgr.executor.sets import ALONE, PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
 from hamgr.scheduler import schedule
@@ -201,6 +201,16 @@ def test_a_replica_that_still_applies_is_asked_again_beside_the_start_of_the_old
     world = SetWorld(text=TEXT.replace("clone-max: 3", "clone-max: 2"))
     world.settle()
     assert begun_after_a_crash(world, refusals=1) == {"start", "promote"}
+
+
+def test_a_master_that_went_on_alone_is_started_elsewhere_without_waiting_for_a_refusal() -> None:
+    """Its parked pod went with the fence otherwise, and a new one waited up to ten seconds for its kubelet."""
+    world = SetWorld.at_rest(TEXT.replace("clone-max: 3", "clone-max: 2"))
+    monitor = next(op for op in world.executor.recurring() if op.name == promoted_in(world))
+    alone = {f"{ALONE}{monitor.name}": "yes"}
+    world.leader.operation_ended(OpResult(monitor, Ocf.RUNNING_PROMOTED, ExecStatus.DONE, attributes=alone))
+    world.advance()
+    assert begun_after_a_crash(world, refusals=0) == {"start", "promote"}
 
 
 def test_a_switchover_that_was_refused_long_ago_delays_no_failover() -> None:

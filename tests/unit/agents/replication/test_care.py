@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hamgr_agents.replication.care import Do, Master, Replica, Step, next_step
+from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
 from hamgr_agents.replication.gtid import Position
 from hamgr_agents.replication.record import SetRecord
 
@@ -84,3 +84,10 @@ def test_one_of_two_lost_changes_nothing_until_it_is_proved_gone() -> None:
     assert step(record, WAITING, {1: armed(1), 2: Replica("db:2", gone=True)}) == Step(Do.DISARM, 2)
     both_gone = {1: Replica("db:1", gone=True), 2: Replica("db:2", gone=True)}
     assert step(record, WAITING, both_gone) == Step(Do.DEGRADE, reason="db:1 is stopped; db:2 is stopped")
+
+
+def test_the_masters_disk_is_the_way_back_unless_a_replica_has_everything_and_is_near() -> None:
+    record, lagging = SetRecord(0, 1, frozenset({1, 2})), Replica("db:1", HERE, armed=True, behind_s=11.0)
+    assert not is_alone(record, {1: lagging, 2: armed(2)}, 10.0)
+    assert is_alone(record, {1: lagging, 2: Replica("db:2", trouble="does not answer"), 3: armed(3)}, 10.0)
+    assert is_alone(SetRecord(0, 1, frozenset({1}), "db:1 was away"), {1: armed(1)}, 10.0)
