@@ -24,6 +24,7 @@ class Do(Enum):
     DEGRADE = "degrade"  # on record first, then let the master acknowledge alone
     WAIT = "wait"  # have the master wait for acknowledgements, whoever is there to give them
     VOUCH = "vouch"  # let a commit go on that a replica has, and will not acknowledge any more
+    YIELD = "yield"  # end the commits that wait for a replica, which waits for its copy, which waits for them
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,11 +38,13 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Master:
-    """What the promoted server says. ``waits_s``: for how long the oldest commit has waited for an acknowledgement."""
+    """What the promoted server says. ``waits_s``: for how long the oldest commit has waited for an acknowledgement.
+    ``copied``: a copy of its data cannot end before the commits that are under way."""
 
     semi_sync: bool
     has: Position = field(default_factory=Position)
     waits_s: float = 0.0
+    copied: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +87,8 @@ def next_step(
             return Step(Do.DEGRADE, reason=_why_alone(away))
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):
         return Step(Do.VOUCH, min(whole))
+    elif master.waits_s and master.copied and not acknowledging:
+        return Step(Do.YIELD, reason="no replica was there while a copy of the data was made")
     if not degrade and not master.semi_sync:
         return Step(Do.WAIT)
     near = [n for n in acknowledging if replicas[n].has.lacks(master.has) <= NEAR]

@@ -17,6 +17,7 @@ from hamgr_agents.replication.steps import (
     NotYet,
     Unapplied,
     applied,
+    apply_without_waiting,
     close_for_writes,
     open_for_writes,
     rescue,
@@ -154,6 +155,9 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
             raise Refused(f"{name} receives nothing from {old}, and lacks {missing} of its transactions", master)
         if left(until) <= 0:
             raise Refused(f"{name} has not caught up with {old} in the time that there was: {old} goes on", master)
+    stop_receiving(session)  # read-only does not bind root: from now on that is not acknowledged here any more
+    if (written := _written_by(group, master, last)) != last and not accepted_by:
+        raise Refused(f"{old} was written to while it was read-only, by root say, up to {written}: it goes on", master)
     own = look(session)
     # One that follows nobody was promoted since, whatever the record says: what it has written is the set's.
     apart = own.replication is not None and own.state.beyond(seen.state)
@@ -164,6 +168,14 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if apart:
         return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
+
+
+def _written_by(group: Group, master: int, before: Position) -> Position:
+    """How far a master has come by now. Raises Refused."""
+    try:
+        return group.look_at(master).written
+    except Exception as error:  # pymysql's own, which is not to be imported for this
+        raise Refused(f"{group.name(master)} had come to {before}, and answers no more: {said(error)}") from error
 
 
 def _succeed(
@@ -240,6 +252,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     except Unapplied as error:  # others may have all of that, and be promoted
         unapplied = error
     seen = look(session)
+    if seen.waits and seen.replication is not None and seen.replication.sql:  # somebody's START SLAVE after a start
+        apply_without_waiting(session)
     if number in record.armed and (seen.replication is None or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if apart := record.astray(number, seen.state):

@@ -24,6 +24,12 @@ _PAUSE_S = 0.01
 _PARTING_S = 0.05
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
+_CLIENTS = (
+    "id <> CONNECTION_ID() AND command NOT IN "
+    "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
+    "AND user NOT IN ('system user', 'event_scheduler')"
+)
+_AT_BACKUP_LOCK = "state <=> 'Waiting for backup lock'"
 
 
 class NotYet(Exception):
@@ -81,7 +87,7 @@ def follow(session: Session, source: Source) -> None:
     if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
         _count_as_applied(session)
-    _apply_without_waiting(session)
+    apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
     to = (
@@ -102,7 +108,7 @@ def follow(session: Session, source: Source) -> None:
     session.run("START SLAVE")
 
 
-def _apply_without_waiting(session: Session) -> None:
+def apply_without_waiting(session: Session) -> None:
     """A server that was just started, or was the master, would wait for a replica of its own with what it applies."""
     session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
 
@@ -226,14 +232,25 @@ def end_clients(session: Session) -> set[int]:
     """End the connections of clients; their numbers. KILL CONNECTION: after KILL QUERY a client whose commit waits for
     an acknowledgement would be told that it was acknowledged. SOFT: or the wait itself ends, which one commit does for
     all that are committed together with it, and their clients would be told so."""
-    numbers = _threads(
-        session,
-        "id <> CONNECTION_ID() AND command NOT IN "
-        "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
-        "AND user NOT IN ('system user', 'event_scheduler')",
-    )
+    numbers = _threads(session, _CLIENTS)
     _kill(session, numbers)
     return numbers
+
+
+def copy_waits(session: Session) -> bool:
+    """Whether a copy of the data waits for the commits that are under way. No other one begins meanwhile."""
+    return bool(_threads(session, f"{_AT_BACKUP_LOCK} AND info = 'BACKUP STAGE BLOCK_COMMIT'"))
+
+
+def end_commits(session: Session) -> None:
+    """End the commits that wait for an acknowledgement, and their clients, who are told nothing. Only while
+    `copy_waits`: one that began now would be committed together with them, and its client be told that it is safe.
+
+    Who waits comes last, since all behind it go on then.
+    """
+    waiting = {int(number) for (number,) in session.rows(f"SELECT id FROM {UNACKNOWLEDGED}")}
+    busy = _threads(session, f"{_CLIENTS} AND command <> 'Sleep' AND NOT {_AT_BACKUP_LOCK}")
+    _kill(session, sorted(busy, key=waiting.__contains__), "HARD")
 
 
 def _threads(session: Session, condition: str) -> set[int]:
@@ -241,9 +258,9 @@ def _threads(session: Session, condition: str) -> set[int]:
     return {int(number) for (number,) in found}
 
 
-def _kill(session: Session, numbers: Collection[int]) -> None:
+def _kill(session: Session, numbers: Collection[int], how: str = "SOFT") -> None:
     if numbers:  # in one statement: writes wait meanwhile, and the gate is asked for each
-        ends = "".join(f"KILL SOFT CONNECTION {number}; " for number in numbers)
+        ends = "".join(f"KILL {how} CONNECTION {number}; " for number in numbers)
         gone = f"DECLARE CONTINUE HANDLER FOR {_NO_SUCH_THREAD} BEGIN END; "
         session.run(f"BEGIN NOT ATOMIC {gone}{ends}END")
 
@@ -290,7 +307,7 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
         return 0
     file, start = first
     threads = int(session.one("SELECT @@slave_parallel_threads"))
-    _apply_without_waiting(session)
+    apply_without_waiting(session)
     session.run("SET GLOBAL slave_parallel_threads = 0")  # the server would crash with more
     try:
         session.run("CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s", file, start)

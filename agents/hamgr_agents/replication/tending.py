@@ -11,7 +11,17 @@ from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, n
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
-from hamgr_agents.replication.steps import NotYet, acknowledge, applied, follow, stop_receiving, unacknowledged
+from hamgr_agents.replication.steps import (
+    NotYet,
+    acknowledge,
+    applied,
+    apply_without_waiting,
+    copy_waits,
+    end_commits,
+    follow,
+    stop_receiving,
+    unacknowledged,
+)
 from hamgr_agents.replication.view import Replication, Seen, look, replication
 from hamgr_agents.sql import Admit, Login, Session, writing
 
@@ -91,7 +101,7 @@ def tend_master(group: Group, since: Since) -> State:
             continue
         seen = group.look_at(group.me)
         replicas = _replicas(group, record, since)
-        master = Master(seen.waits, seen.written, seen.waits_s)
+        master = Master(seen.waits, seen.written, seen.waits_s, bool(seen.waits_s) and _is_copied(group))
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None:
@@ -103,6 +113,11 @@ def tend_master(group: Group, since: Since) -> State:
             return State(f"{_name(group, step.number)}: {error}", alone=alone)
     why = group.record().alone
     return State(why, alone=bool(why))
+
+
+def _is_copied(group: Group) -> bool:
+    with group.session(group.me) as session:
+        return copy_waits(session)
 
 
 def _is_led_from_here(group: Group, record: SetRecord) -> bool:
@@ -164,6 +179,10 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
     elif step.do is Do.WAIT:
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 1")
+    elif step.do is Do.YIELD:  # on record, should the copy be given up at this very moment
+        group.update(lambda now: replace(now, alone=now.alone or step.reason))
+        if copy_waits(session):
+            end_commits(session)
     elif step.do is Do.VOUCH and number is not None:
         waiting = unacknowledged(session)
         _have_everything(group, session, number)  # asked in this order: what waits was written before
@@ -221,6 +240,9 @@ def tend_replica(group: Group, since: Since) -> State:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
         return State("was the master, and takes no writes", "it takes no writes yet", fit=True)
+    if seen.waits and seen.replication is not None and seen.replication.sql:  # somebody's START SLAVE after a start
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            apply_without_waiting(session)
     if record.master in group.lost:
         if seen.replication is not None and seen.replication.io != "No":
             with writing(group.locate(group.me), group.admit, TURN_S) as session:

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import shutil
 import signal
 import subprocess
+import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import hamgr_agents.replication
+import pymysql
 import pytest
 from fixtures.databases import Database, free_port, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, Writer
@@ -19,6 +23,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
+from hamgr_agents.sql import Session
 
 pytestmark = [
     *needs_mariadb,
@@ -188,6 +193,44 @@ def test_an_empty_disk_gets_a_copy_and_replicates_from_there(databases: Database
     assert not made.look(1).state.beyond(made.look(0).state)  # the copy has left no trace on its donor
     written(made, 0, first=2_000_000)
     wait_until(lambda: len({str(each.sql("CHECKSUM TABLE app.t")) for each in made.databases}) == 1)
+
+
+def test_a_master_that_never_acknowledges_alone_gives_its_only_replica_a_copy(databases: Databases) -> None:
+    """The copy waited for commits, and these for the replica. Clients that come again at once are told nothing."""
+    made = ReplicatedSet(databases(2))
+    made.terms = replace(made.terms, degrade=False)
+    made.promote(0)
+    made.settle()
+    master, new = made.databases
+    new.kill()
+    shutil.rmtree(new.data)
+    new.data.mkdir()
+    made.gone = {1}
+    numbers, acknowledged, over = itertools.count(), set(), threading.Event()
+
+    def write() -> None:
+        while not over.is_set():
+            with suppress(pymysql.MySQLError, OSError), Session(master.login("app", "app", 60)) as session:
+                session.rows("INSERT INTO app.t VALUES (%s, 0)", number := next(numbers))
+                acknowledged.add(number)
+
+    with ThreadPoolExecutor(9) as pool, donor(master) as address:
+        try:
+            for _ in range(8):
+                pool.submit(write)
+            wait_until(lambda: made.look(0).waits_s > 0)
+            copy = pool.submit(prepare, new, donors=address)
+            wait_until(lambda: made.tend(0) and copy.done())
+            assert "the copy is in place" in copy.result()
+            assert not acknowledged
+            new.start()
+            made.gone = set()
+            made.settle()
+            wait_until(lambda: made.tend(0) and len(acknowledged) > 50)
+        finally:
+            over.set()
+            master.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+    wait_until(lambda: new.ids() == master.ids())
 
 
 def test_data_from_a_snapshot_stay_unless_a_copy_is_still_ordered(databases: Databases) -> None:

@@ -447,6 +447,51 @@ def test_what_root_writes_to_a_restarted_master_is_acknowledged_once_it_goes_on(
     wait_until(lambda: -1 in replica.ids())
 
 
+def test_nobody_takes_over_from_a_master_that_root_has_written_to_meanwhile(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its successor had acknowledged that, and threw it away."""
+    made = started(databases, 2)
+    old, new = made.databases
+    made.demote(0)
+    caught_up = promotion.applied
+
+    def late(session: Session, need: Position, wait_s: float) -> bool:
+        done = caught_up(session, need, wait_s)
+        new.sql("STOP SLAVE SQL_THREAD")
+        root_writes(old, -1).result(10)
+        return done
+
+    monkeypatch.setattr(promotion, "applied", late)
+    with pytest.raises(Refused, match="db:0 was written to while it was read-only") as refused:
+        made.promote(1)
+    assert refused.value.better == 0
+    made.promote(0)
+    made.settle()
+    wait_until(lambda: -1 in new.ids())
+
+
+@pytest.mark.parametrize("master_lives", [True, False])
+def test_a_replica_that_somebody_has_started_by_hand_applies_what_it_acknowledges(
+    databases: Databases, master_lives: bool
+) -> None:
+    """After its start it would wait for a replica of its own."""
+    made = started(databases, 2)
+    master, replica = made.databases
+    replica.kill()
+    replica.start()
+    replica.sql("START SLAVE")
+    writer = written(made, 0, rows=10)
+    wait_until(lambda: made.look(1).waits_s > 0)
+    if master_lives:
+        made.tend(1)
+    else:
+        master.kill()
+        made.gone = {0}
+        made.promote(1)
+    wait_until(lambda: writer.acknowledged <= replica.ids())
+
+
 def test_commits_that_wait_do_not_keep_the_replica_away_for_ever(databases: Databases) -> None:
     """What the replica had received before it lost its connection it acknowledges no more."""
     made = started(databases, 2)

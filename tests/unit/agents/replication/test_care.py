@@ -91,3 +91,12 @@ def test_the_masters_disk_is_the_way_back_unless_a_replica_has_everything_and_is
     assert not is_alone(record, {1: lagging, 2: armed(2)}, 10.0)
     assert is_alone(record, {1: lagging, 2: Replica("db:2", trouble="does not answer"), 3: armed(3)}, 10.0)
     assert is_alone(SetRecord(0, 1, frozenset({1}), "db:1 was away"), {1: armed(1)}, 10.0)
+
+
+def test_commits_give_way_to_a_copy_only_where_no_replica_would_ever_acknowledge_them() -> None:
+    record, away = SetRecord(0, 1, frozenset({1})), {1: Replica("db:1", trouble="does not answer")}
+    copied = Master(True, HERE, waits_s=0.2, copied=True)
+    assert (step(record, copied, away, degrade=False) or Step(Do.WAIT)).do is Do.YIELD
+    assert step(record, copied, {1: armed(1)}, degrade=False) is None
+    assert step(record, copied, away) is None  # the master goes on alone in a moment
+    assert step(record, Master(True, HERE, waits_s=0.2), away, degrade=False) is None
