@@ -100,7 +100,8 @@ def _load(config: KubeConfig) -> tuple[Any, Any]:
     except BadConfiguration:
         raise
     except Exception as error:  # the loaders raise whatever a wrong file provokes: YAML, OS, key and type errors
-        raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {error}") from error
+        why = _fault_in(source, config.context) or error
+        raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {why}") from error
     settings.retries = False  # our own policy: see Kube
     settings.connection_pool_maxsize = config.pool_size
     settings.socket_options = socket_options()
@@ -135,6 +136,15 @@ def _fill(settings: Any, source: Path | None, context: str) -> None:
     load_kube_config(  # type: ignore[no-untyped-call]
         str(source), context=context or None, client_configuration=settings, persist_config=False
     )
+
+
+def _fault_in(source: Path | None, context: str) -> str:
+    """What is wrong with a kubeconfig that the client has refused, and what to do; empty: its own word has to do."""
+    from hamgr.kube.kubeconfig import fault_of
+
+    files = [] if source is None else [Path(each).expanduser() for each in str(source).split(os.pathsep)]
+    fault = fault_of([file for file in files if file.is_file()], context)
+    return fault and f"{fault}; mend it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
 
 
 def _described(source: Path | None) -> str:
