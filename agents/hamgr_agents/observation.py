@@ -83,6 +83,12 @@ def volume_named(ctx: ActionContext, pv: str) -> Volume:
     return volume_of(known) if known is not None else resolve_pv(via.kube, pv)
 
 
+def no_kubelet(ctx: ActionContext) -> str:
+    """That the node's kubelet starts and stops nothing, and why; empty: nothing is known against it."""
+    why = ctx.host(ctx.node).kubelet
+    return f"the kubelet of {ctx.node} does not work: {why}" if why else ""
+
+
 def why_held(ctx: ActionContext, volume: Volume, node: str) -> str:
     """Why it is not proved that the node has let go of the volume; empty: it is proved.
 

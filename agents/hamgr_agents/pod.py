@@ -72,7 +72,7 @@ from hamgr.kube.volumes import (
 )
 from hamgr_agents.departure import why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
-from hamgr_agents.observation import access, ask_for, clearing, look_up, settle, volume_behind, waiting
+from hamgr_agents.observation import access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
 from hamgr_agents.parking import let_it_wait, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
@@ -218,7 +218,7 @@ class PodAgent(Agent):
     def start(self, ctx: ActionContext) -> ActionResult:
         """OK once the pod on this node is ready: a new one, the one that was parked there, or one that runs."""
 
-        begun = _Begun(last_resort=bool(_no_kubelet(ctx)))
+        begun = _Begun(last_resort=bool(no_kubelet(ctx)))
 
         def step() -> ActionResult | str:
             wanted = self._wanted_or_why_not(ctx)
@@ -288,7 +288,7 @@ class PodAgent(Agent):
                 self._adopt(ctx, pod)
             begun.last_resort = False  # a standby's node was chosen before that was known
         judged = judge_pod(_unmarked(pod))
-        if judged.state is not PodState.READY and not begun.last_resort and (why := _no_kubelet(ctx)):
+        if judged.state is not PodState.READY and not begun.last_resort and (why := no_kubelet(ctx)):
             return ActionResult(Ocf.ERR_GENERIC, f"{judged.why}, and {why}")
         if judged.restarts and (why := self._why_it_crashes(ctx, pod, judged, begun)):
             return why
@@ -571,7 +571,7 @@ class PodAgent(Agent):
         """Why it is no use to wait for a pod's end: the stop fails then, and its node is fenced. Empty: it may come."""
         if is_unbound(pod) or has_ended(pod):
             return ""
-        if why := _no_kubelet(ctx):  # also where nothing has begun by its last report: it may have since, or yet
+        if why := no_kubelet(ctx):  # also where nothing has begun by its last report: it may have since, or yet
             return why
         is_stuck = hangs and has_run(pod)
         return "its processes do not end, as when they wait for a disk that does not answer" if is_stuck else ""
@@ -688,12 +688,6 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
-
-
-def _no_kubelet(ctx: ActionContext) -> str:
-    """That the node's kubelet starts and stops nothing, and why; empty: nothing is known against it."""
-    why = ctx.host(ctx.node).kubelet
-    return f"the kubelet of {ctx.node} does not work: {why}" if why else ""
 
 
 def _no_connection(ctx: ActionContext, pod: Obj) -> str:

@@ -64,6 +64,7 @@ from hamgr_agents.observation import (
     ask_for,
     clearing,
     look_up,
+    no_kubelet,
     settle,
     volume_behind,
     volume_named,
@@ -219,7 +220,10 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.OK, f"{why_none}, so nothing is attached for it")
             for volume in disks:
                 if waiting_for := self._step_towards_detach(ctx, volume):
-                    return f"{volume.pv} is not proved to be off {ctx.node}: {waiting_for}"
+                    why = f"{volume.pv} is not proved to be off {ctx.node}"
+                    if hopeless := self._why_no_end(ctx, volume):
+                        return ActionResult(Ocf.ERR_GENERIC, f"{why}: {hopeless}")
+                    return f"{why}: {waiting_for}"
             return ActionResult(Ocf.OK)
 
         return settle(ctx, step, _disk_watch(ctx), _ASK_NODE_S)
@@ -417,11 +421,19 @@ class VolumeAgent(Agent):
         """Whoever runs on record was stopped before the disk is, or is not ours to stop. A parked pod that came alive
         as soon as the disk was there is on no record yet, and nobody else would end it before our time is over.
         """
-        ours = labels_of(pod).get(LABEL_CLUSTER) == ctx.cluster
-        if ours and ANNOTATION_PARKED in annotations_of(pod) and not is_terminating(pod):
+        if _was_parked(ctx, pod) and not is_terminating(pod):
             delete_gracefully(access(ctx).kube, pod)
             return f"pod {name_of(pod)}, which Kubernetes has started by itself, has to go first"
         return f"pod {name_of(pod)} still uses it"
+
+    def _why_no_end(self, ctx: ActionContext, volume: Volume) -> str:
+        """Why it is no use to wait for the end of a parked pod that has got the disk: the stop fails then, and its node
+        is fenced. Empty: there is none, or its end may come."""
+        why = no_kubelet(ctx)
+        if not why or not any(a.node == ctx.node and not a.leaving for a in attachments(access(ctx).kube, volume)):
+            return ""
+        here = (pod for pod in self._all_users(ctx) if node_of(pod) == ctx.node and _was_parked(ctx, pod))
+        return next((f"pod {name_of(pod)} cannot be ended: {why}" for pod in here), "")
 
     def _users(self, ctx: ActionContext) -> list[Obj]:
         return [pod for pod in self._all_users(ctx) if node_of(pod) == ctx.node and not is_parked(pod)]
@@ -430,6 +442,11 @@ class VolumeAgent(Agent):
         """The pods that use the claim, as the API server has them now."""
         namespace = ctx.text("namespace")
         return users_of_claim(access(ctx).kube.list(POD.collection(namespace)).items, namespace, ctx.text("claim"))
+
+
+def _was_parked(ctx: ActionContext, pod: Obj) -> bool:
+    """Whether it is a pod of ours that no start has taken over, running or not."""
+    return labels_of(pod).get(LABEL_CLUSTER) == ctx.cluster and ANNOTATION_PARKED in annotations_of(pod)
 
 
 def _volume(ctx: ActionContext) -> Volume:

@@ -81,7 +81,7 @@ def located(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
         for rule in rules
         if rule.resource in leaves
         for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
-        if not _runs_well(states.get(one.node), leaves[one.resource])
+        if not _is_exempt(one, states.get(one.node), leaves[one.resource])
     ]
     for top in cib.resources if rules else ():
         if isinstance(top, Clone) and is_unique(top):
@@ -145,10 +145,15 @@ def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
     nothing, which costs no more than a place on a tainted node."""
     found = {}
     for primitive in (leaf for top in cib.resources for leaf in _leaves(top)):
-        params = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
-        if any(params.get(name) for name in ("template", "template_from", "image")):
-            found[primitive.id] = _written_tolerations(params.get("template", ""))
+        if made_of := _pod_sources(primitive):
+            found[primitive.id] = _written_tolerations(made_of.get("template", ""))
     return found
+
+
+def _pod_sources(primitive: Primitive) -> dict[str, str]:
+    """The parameters that its pod is made from; empty: it makes none."""
+    params = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
+    return {name: params[name] for name in ("template", "template_from", "image") if params.get(name)}
 
 
 @lru_cache(maxsize=1024)
@@ -226,10 +231,20 @@ def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
     return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
-def _runs_well(state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
-    """Whether something of a resource is up on a node, by its history, and nothing of it has failed there."""
-    if state is None:
+def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
+    """Whether a resource stays on a node in spite of a rule. A disk that is ahead of its pod does not keep it with a
+    kubelet that will not start that pod."""
+    if state is None or not _runs_well(state, leaves):
         return False
+    if rule.code != NO_KUBELET:
+        return True
+    pods = {leaf.id for leaf in leaves if _pod_sources(leaf)}
+    entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]
+    return not entries or any(history.may_run(entry) for entry in entries)  # what was forgotten may serve
+
+
+def _runs_well(state: NodeState, leaves: Sequence[Primitive]) -> bool:
+    """Whether something of a resource is up on a node, by its history, and nothing of it has failed there."""
     ids = {leaf.id for leaf in leaves}
     last = [_newest(entry.ops) for entry in state.resources if entry.id in ids or base_of(entry.id) in ids]
     up = [op for op in last if op is not None and op.operation in _UP]

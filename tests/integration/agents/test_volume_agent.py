@@ -15,6 +15,7 @@ from hamgr_agents.volume import VolumeAgent
 from hamgr.executor.agent import ActionContext, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.gateway import Kube
+from hamgr.kube.host import HostView
 from hamgr.kube.objects import (
     CSI_DRIVER,
     NODE,
@@ -250,6 +251,22 @@ def test_stop_ends_a_parked_pod_that_came_alive_with_the_disk(world: ScriptedClu
     assert AGENT.perform("stop", context("disk", "n1", claim="data")).rc is Ocf.OK
     assert find(world.kube, "db-n1", "default") is None
     assert where(world.kube, volume) == []
+
+
+def test_stop_does_not_wait_for_a_parked_pod_whose_kubelet_does_not_work(
+    world: ScriptedCluster, context: Context
+) -> None:
+    """Nor does it detach: nobody has confirmed the end of the pod."""
+    volume = world.add_volume("data")
+    pod = user_pod("db-n1", "n1")
+    pod["metadata"] |= {"annotations": {"hamgr.io/parked": "true"}, "labels": {"hamgr.io/cluster": "test"}}
+    world.kube.post(POD.collection("default"), pod)
+    wait_until(lambda: world.kube.get(POD.path("db-n1", "default"))["status"].get("phase") == "Running")
+    world.script.dead.add("n1")
+    result = AGENT.perform("stop", replace(context("disk", "n1", claim="data"), host=lambda _: HostView("it hangs")))
+    assert result.rc is Ocf.ERR_GENERIC
+    assert result.reason.endswith("pod db-n1 cannot be ended: the kubelet of n1 does not work: it hangs")
+    assert where(world.kube, volume) == [("n1", True)]
 
 
 def held_after_force_delete(world: ScriptedCluster) -> Any:

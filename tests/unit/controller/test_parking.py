@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from fixtures.leader_world import World, cluster_file
 
+from hamgr.cib import history
 from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.standby.parking import Parking, to_stay
@@ -543,6 +544,48 @@ def test_it_starts_where_the_kubelet_does_not_work_only_when_no_other_node_can(
     world.lose("n1")
     world.settle()
     assert world.where("db") == [there]
+
+
+WITH_ITS_DISK = """\
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - group: g
+    members:
+      - {id: disk, agent: volume, params: {claim: data}}
+      - {id: db, agent: pod, params: {image: "db:1", claim: data, mount_path: /data}}
+constraints:
+  - location: {resource: g, node: n1, score: 50}
+  - location: {resource: g, node: n2, score: 20}
+"""
+
+
+@pytest.mark.parametrize(("standby", "there"), [((), "n3"), (("n3",), "n2")])
+def test_no_pod_follows_its_disk_to_a_kubelet_that_has_died_meanwhile(standby: tuple[str, ...], there: str) -> None:
+    """Its start would take that node for the last one that is left, and wait for all of its time."""
+    world = at_rest(*standby, text=WITH_ITS_DISK)
+    world.lose("n1")
+    world.until(lambda: bool(world.fencer.running))
+    world.fenced(*world.fencer.running.values())
+    world.until(lambda: bool(world.ops("start")))
+    (disk,) = world.ops("start")
+    assert (disk.name, disk.node) == ("disk", "n2")
+    told(world, "n2", DEAD)
+    world.end(disk)
+    world.until(lambda: bool(world.ops("start", "db")))
+    assert [op.node for op in world.ops("start")] == [there]
+    world.settle()
+    assert (world.where("disk"), world.violations) == ([there], [])
+
+
+def test_a_pod_that_is_looked_for_anew_stays_with_its_disk_where_the_kubelet_does_not_work() -> None:
+    world = at_rest(text=WITH_ITS_DISK)
+    told(world, "n1", DEAD)
+    world.cluster_state.update("n1", lambda state: history.forget_resource(state, "db"))
+    world.advance()
+    assert not [action for action in world.transitions.run.transition.actions if action.task == "stop"]
+    world.settle()
+    assert world.where("db") == ["n1"]
 
 
 @pytest.mark.parametrize("rc", [0, 190])
