@@ -222,7 +222,7 @@ def start(directory: Path, name: str) -> None:
 def freeze(directory: Path, name: str) -> None:
     """SIGSTOP a node with all that runs there, or a program.
 
-    Programs are etcd, apiserver, controllers, attacher and balancer.
+    Programs are etcd, apiserver, controllers, attacher, balancer, and runtime@NODE: a hung containerd.
     """
     _open(directory).freeze(name)
     click.echo(f"{name} stands still; undo with `hamgr sandbox thaw {name}`")

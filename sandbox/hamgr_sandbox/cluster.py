@@ -8,6 +8,7 @@ sandbox.down()
 """
 
 import shutil
+import signal
 from pathlib import Path
 
 from hamgr.api.exits import Exit
@@ -20,10 +21,12 @@ from hamgr_sandbox.host import Host
 from hamgr_sandbox.layout import Layout, Options, Record
 from hamgr_sandbox.machine import Machine
 from hamgr_sandbox.network import Direction, NetworkError, Peer
-from hamgr_sandbox.node.containers import kill_container
+from hamgr_sandbox.node.containers import kill_container, signal_runtime
 from hamgr_sandbox.programs import ControlPlane, all_machines, control_machine, log_file, switch_machine
 from hamgr_sandbox.readiness import Readiness
 from hamgr_sandbox.status import Status, look
+
+_RUNTIME_AT = "runtime@"
 
 READY_TIMEOUT_S = 60.0
 
@@ -136,9 +139,14 @@ class Sandbox:
             self._control_plane().start(name)
 
     def freeze(self, name: str) -> None:
-        """SIGSTOP a node with all that runs on it, or a control plane program (`etcd`: all members)."""
+        """SIGSTOP a node with all that runs on it, or a control plane program (`etcd`: all members).
+
+        `runtime@NODE` is a node's container runtime alone: its kubelet and its containers run on.
+        """
         if name in self.node_names:
             self.host(name).freeze()
+        elif name.startswith(_RUNTIME_AT):
+            self._signal_runtime(name.removeprefix(_RUNTIME_AT), signal.SIGSTOP)
         else:
             self._control_plane().freeze(name)
 
@@ -146,8 +154,17 @@ class Sandbox:
         """Undo `freeze`."""
         if name in self.node_names:
             self.host(name).thaw()
+        elif name.startswith(_RUNTIME_AT):
+            self._signal_runtime(name.removeprefix(_RUNTIME_AT), signal.SIGCONT)
         else:
             self._control_plane().thaw(name)
+
+    def _signal_runtime(self, node: str, number: int) -> None:
+        try:
+            signal_runtime(self.host(node).home / "kubelet", number)
+        except OSError as error:
+            text = f"no container runtime runs on {node} ({error}): `hamgr sandbox start {node}`"
+            raise SandboxError(text, Exit.UNAVAILABLE) from error
 
     def partition(self, node: str, peer: Peer = Peer.ALL, direction: Direction = Direction.BOTH) -> None:
         """Cut a node off while its processes run on (see `Host.partition`)."""

@@ -1,5 +1,6 @@
 """Hosts that are there and do not do their part: kubelets that hang, containers that crash again, full disks.
-Kubernetes gives a silent node up after 20 seconds here, in place of 50."""
+Kubernetes gives a silent node up after 20 seconds here, in place of 50, and a kubelet its runtime after 5, in place of
+30."""
 
 from __future__ import annotations
 
@@ -25,7 +26,7 @@ def _impatient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveCluster
         pytest.skip("network namespaces and loop devices need root")
     require_etcd()
     soon = ("--node-monitor-grace-period=20", "--node-monitor-period=1")
-    made = LiveCluster(tmp_path_factory.mktemp("sick"), controllers_args=soon)
+    made = LiveCluster(tmp_path_factory.mktemp("sick"), controllers_args=soon, node_args=("--runtime-down-after=5s",))
     try:
         yield made.up()
     finally:
@@ -64,6 +65,24 @@ def test_a_kubelet_that_does_not_work(live: LiveCluster, how: str) -> None:
     assert (record.target.node, record.outcome) == (host, Outcome.SUCCEEDED)
     told = [event.text for event in live.events() if "its kubelet cannot change that" in event.text]
     assert "Kubernetes counts its node as not ready" in told[-1]
+
+
+def test_a_container_runtime_that_hangs(live: LiveCluster) -> None:
+    """Its kubelet lives and says so; what runs there is fenced, since nobody can stop it."""
+    host, before, fences = live.host(), live.identity(), len(live.fences())
+    with live.writing("runtime") as writer:
+        live.sandbox.freeze(f"runtime@{host}")
+        try:
+            live.wait(lambda: live.identity()[0] not in ("", before[0]))
+            live.await_more(writer)
+            assert live.host() != host
+        finally:
+            live.sandbox.thaw(f"runtime@{host}")
+        live.await_whole()
+    (record,) = live.fences()[fences:]
+    assert (record.target.node, record.outcome) == (host, Outcome.SUCCEEDED)
+    why = f"the kubelet of {host} does not work: its container runtime hangs: container runtime is down"
+    assert [event for event in live.events() if f"pod kv-{host} cannot be stopped: {why}" in event.text]
 
 
 def test_an_api_server_that_is_away_for_longer_than_nodes_may_be_silent(live: LiveCluster) -> None:

@@ -16,6 +16,7 @@ from hamgr_sandbox.network import NetworkError
 from hamgr_sandbox.node.agent import Agent, Options
 from hamgr_sandbox.node.containers import RuntimeFailed
 from hamgr_sandbox.node.heartbeat import boot_id_of_kernel
+from hamgr_sandbox.node.runtime_health import DOWN_AFTER_S
 
 EX_OK, EX_ERROR, EX_CONFIG = 0, 1, 78
 
@@ -57,6 +58,13 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--lease-renew", type=seconds, default=10.0, metavar="TIME")
     made.add_argument("--relist-period", type=seconds, default=1.0, metavar="TIME", help="how soon exits are noticed")
     made.add_argument("--volume-reconcile-period", type=seconds, default=0.1, metavar="TIME")
+    made.add_argument(
+        "--runtime-down-after",
+        type=seconds,
+        default=DOWN_AFTER_S,
+        metavar="TIME",
+        help="for how long the container runtime may be silent before the node is not ready",
+    )
     made.add_argument("--max-pods", type=int, default=110, help="how many pods it takes (default: %(default)s)")
     made.add_argument(
         "--system-reserved",
@@ -101,6 +109,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         lease_interval_s=given.lease_renew,
         relist_interval_s=given.relist_period,
         volume_interval_s=given.volume_reconcile_period,
+        runtime_down_after_s=given.runtime_down_after,
         max_pods=given.max_pods,
         reserved=given.system_reserved,
         labels=given.node_labels,

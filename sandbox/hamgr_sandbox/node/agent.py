@@ -9,6 +9,7 @@ import logging
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ from hamgr_sandbox.node.lookup import Lookup
 from hamgr_sandbox.node.podnetwork import pod_network
 from hamgr_sandbox.node.reporter import Reporter
 from hamgr_sandbox.node.runtime import Container
+from hamgr_sandbox.node.runtime_health import DOWN_AFTER_S, RuntimeHealth
 from hamgr_sandbox.node.server import Server
 from hamgr_sandbox.node.track import EarlierRuns
 from hamgr_sandbox.node.volumes import Volumes
@@ -49,6 +51,7 @@ class Options:
     lease_interval_s: float = 10.0
     relist_interval_s: float = 1.0
     volume_interval_s: float = 0.1
+    runtime_down_after_s: float = DOWN_AFTER_S
     max_pods: int = 110
     reserved: Mapping[str, str] = field(default_factory=dict)
     """What the machine itself needs of its cpu, memory, ephemeral-storage: a pod cannot have it."""
@@ -75,6 +78,7 @@ class Agent:
         self._events = Recorder(client, options.name)
         disks = DiskStore(options.disks)
         self._containers = Containers(options.root, self._exited, isolate=may_isolate(options.disks))
+        self._health = RuntimeHealth(self._containers.ping, options.runtime_down_after_s)
         lookup = Lookup(client)
         self._volumes = Volumes(
             options.root,
@@ -115,10 +119,11 @@ class Agent:
         machine = Machine(
             options.name, options.address, port, options.boot_id, options.max_pods, options.reserved, options.labels
         )
-        heartbeat = Heartbeat(self._client, machine, self._volumes, self._events)
+        heartbeat = Heartbeat(self._client, machine, self._volumes, self._events, self._health)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._events.run())
+                group.create_task(self._health.run())
                 await heartbeat.register()
                 heartbeat.announce()
                 group.create_task(heartbeat.run_lease(options.lease_interval_s))
@@ -161,6 +166,9 @@ class Agent:
                 self._begin(pod).vanish()
 
     def _on_pod(self, kind: str, pod: Json, _: Json | None) -> None:
+        self._health.when_up(partial(self._take_pod, kind, pod))
+
+    def _take_pod(self, kind: str, pod: Json) -> None:
         worker = self._workers.get(pod["metadata"]["uid"])
         if kind == "DELETED":
             if worker is not None:

@@ -1,6 +1,6 @@
 """The agent's side of the container runtime: start, signal, run commands, hear of exits.
 
-``kill_container`` is for fault injection from outside of the node (``hamgr sandbox kill``): it needs the node's kubelet
+``kill_container`` and ``signal_runtime`` are for fault injection from outside of the node: they need the node's kubelet
 directory alone, since the runtime's socket is a file and process numbers differ between process namespaces.
 """
 
@@ -10,8 +10,10 @@ import asyncio
 import contextlib
 import json
 import logging
+import os
 import signal
 import socket
+import struct
 import sys
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
@@ -157,6 +159,10 @@ class Containers:
         answer = await self._call("start", process=asdict(process), container=asdict(labels))
         return Container(**answer["container"])
 
+    async def ping(self) -> None:
+        """Returns when the runtime has answered. Raises RuntimeFailed, OSError."""
+        await self._call("ping")
+
     async def signal(self, container_id: str, number: int) -> None:
         await self._call("signal", id=container_id, signal=number)
 
@@ -207,6 +213,18 @@ def kill_container(
     for each in chosen:
         _request(root, {"op": "signal", "id": each.id, "signal": int(number)})
     return chosen
+
+
+def signal_runtime(root: Path, number: int) -> None:
+    """Signal a node's runtime, and none of its containers. Raises OSError when none runs."""
+    credentials = struct.Struct("iII")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock, short_path(root) as path:
+        sock.settimeout(5.0)
+        sock.connect(path)  # the kernel does that for one that stands still, and names it by our own numbers
+        pid, _, _ = credentials.unpack(sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, credentials.size))
+    if not pid:  # outside of our process namespace; to signal 0 would be to signal ourselves
+        raise ProcessLookupError(f"the runtime in {root} is not seen from here")
+    os.kill(pid, number)
 
 
 def stop_runtime(root: Path) -> None:

@@ -24,6 +24,7 @@ from hamgr_sandbox.client import STRATEGIC_MERGE_PATCH, ApiError, Client
 from hamgr_sandbox.controllers import objects
 from hamgr_sandbox.disks import DRIVER
 from hamgr_sandbox.node.events import Recorder
+from hamgr_sandbox.node.runtime_health import RuntimeHealth
 from hamgr_sandbox.node.status import micro_timestamp, timestamp
 from hamgr_sandbox.node.volumes import Volumes
 
@@ -138,11 +139,17 @@ def _os_name() -> str:
     return "Linux"
 
 
-def conditions(previous: list[Json], now: float) -> list[Json]:
-    """All is well, as conditions; times of transition are kept from ``previous`` where the status is the same."""
+def conditions(previous: list[Json], now: float, trouble: str = "") -> list[Json]:
+    """How the node is; times of transition are kept from ``previous`` where the status is the same.
+
+    ``trouble`` is why it is not ready; empty: it is.
+    """
     moment = timestamp(now)
     wanted = [(kind, "False", reason, message) for kind, reason, message in _PRESSURES]
-    wanted.append(("Ready", "True", "KubeletReady", "kubelet is posting ready status"))
+    if trouble:
+        wanted.append(("Ready", "False", "KubeletNotReady", trouble))
+    else:
+        wanted.append(("Ready", "True", "KubeletReady", "kubelet is posting ready status"))
     found = []
     for kind, status, reason, message in wanted:
         kept = next((c for c in previous if c["type"] == kind and c["status"] == status), None)
@@ -159,14 +166,14 @@ def conditions(previous: list[Json], now: float) -> list[Json]:
     return found
 
 
-def needs_report(reported: Json, steady: Json, in_use: list[str], since_last_s: float) -> bool:
+def needs_report(reported: Json, steady: Json, in_use: list[str], since_last_s: float, trouble: str = "") -> bool:
     """Whether the node's status must be written: something differs, or it has been silent for five minutes."""
     current = {c["type"]: c["status"] for c in reported.get("conditions") or []}
-    healthy = {"Ready": "True", **{kind: "False" for kind, _, _ in _PRESSURES}}
+    wanted = {"Ready": "False" if trouble else "True", **{kind: "False" for kind, _, _ in _PRESSURES}}
     return (
         since_last_s >= _FULL_REPORT_S
         or sorted(reported.get("volumesInUse") or []) != in_use
-        or any(current.get(kind) != status for kind, status in healthy.items())
+        or any(current.get(kind) != status for kind, status in wanted.items())
         or any(reported.get(field) != value for field, value in steady.items())
     )
 
@@ -174,7 +181,10 @@ def needs_report(reported: Json, steady: Json, in_use: list[str], since_last_s: 
 class Heartbeat:
     """Keeps one node known to the API server."""
 
-    def __init__(self, client: Client, machine: Machine, volumes: Volumes, events: Recorder) -> None:
+    def __init__(
+        self, client: Client, machine: Machine, volumes: Volumes, events: Recorder, runtime: RuntimeHealth
+    ) -> None:
+        self._runtime = runtime
         self._client = client
         self._machine = machine
         self._volumes = volumes
@@ -260,15 +270,16 @@ class Heartbeat:
                 log.warning("node %s is not known to the API server", self._machine.name)
             raise
         reported = node.get("status") or {}
-        steady = steady_status(self._machine)
-        if needs_report(reported, steady, in_use, time.monotonic() - self._reported_at):
-            told = conditions(reported.get("conditions") or [], time.time())
+        steady, trouble = steady_status(self._machine), self._runtime.trouble
+        if needs_report(reported, steady, in_use, time.monotonic() - self._reported_at, trouble):
+            told = conditions(reported.get("conditions") or [], time.time(), trouble)
             status = {**steady, "conditions": told, "volumesInUse": in_use or None}
             await self._client.patch(f"{self._path}/status", {"status": status}, STRATEGIC_MERGE_PATCH)
             self._reported_at = time.monotonic()
             was = {c["type"]: c["status"] for c in reported.get("conditions") or []}
-            if was.get("Ready") != "True":
-                self._events.node("NodeReady", f"Node {self._machine.name} status is now: NodeReady")
+            status_now, news = ("False", "NodeNotReady") if trouble else ("True", "NodeReady")
+            if was.get("Ready") != status_now:
+                self._events.node(news, f"Node {self._machine.name} status is now: {news}")
         self._volumes.mark_reported(in_use)
 
     # Lease

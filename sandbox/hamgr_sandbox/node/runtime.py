@@ -176,6 +176,7 @@ class Runtime:
             "exec": self._exec,
             "signal": self._on_signal,
             "list": self._list,
+            "ping": lambda _request, _connection: {},
             "forget": self._forget,
             "quit": self._on_quit,
         }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import socket
 import urllib.request
 from typing import Any
@@ -11,6 +12,7 @@ from typing import Any
 import pytest
 from fixtures.node_cluster import Cluster, container
 from fixtures.waiting import eventually
+from hamgr_sandbox.node.containers import signal_runtime
 
 Json = dict[str, Any]
 FOREVER = 'trap "echo bye; exit 0" TERM; echo begun; while :; do sleep 1 & wait; done'
@@ -197,6 +199,34 @@ def test_containers_outlive_their_agent_and_are_found_again(node: Cluster) -> No
     assert after["containerStatuses"] == before["containerStatuses"]
     node.delete("p")
     node.await_gone("p")
+
+
+def test_a_runtime_that_hangs_is_told_by_an_agent_that_lives(cluster: Cluster) -> None:
+    def read(path: str) -> Json:
+        return cluster.api("GET", path) or {}
+
+    def renewed() -> str:
+        return str(read("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n1")["spec"]["renewTime"])
+
+    cluster.start_agent("n1", "--runtime-down-after", "1s", "--lease-renew", "200ms")
+    cluster.create("p", {"containers": [container("sh", "-c", FOREVER)]})
+    cluster.await_ready("p")
+    signal_runtime(cluster.kubelet("n1"), signal.SIGSTOP)
+    try:
+        eventually(lambda: not cluster.is_ready("n1"), "the node is not ready")
+        (ready,) = (c for c in read("/api/v1/nodes/n1")["status"]["conditions"] if c["type"] == "Ready")
+        assert (ready["status"], ready["reason"]) == ("False", "KubeletNotReady")
+        assert ready["message"] == "container runtime is down"
+        cluster.delete("p")
+        for _ in range(3):
+            last = renewed()
+            eventually(lambda last=last: renewed() != last, "the Lease is renewed")
+        assert cluster.api.pod("p") is not None
+        assert "Killing" not in cluster.api.reasons("p")
+    finally:
+        signal_runtime(cluster.kubelet("n1"), signal.SIGCONT)
+    cluster.await_gone("p")
+    eventually(lambda: cluster.is_ready("n1"), "the node is ready again")
 
 
 def test_a_node_that_crashed_starts_its_pods_again(node: Cluster) -> None:
