@@ -24,8 +24,9 @@ if TYPE_CHECKING:
     T = TypeVar("T")
 
 SCHEMA = 1
-OLD_S = 60.0
-"""A document that was updated longer ago than this is old: its leader writes it anew every ten seconds."""
+OLD_S = 25.0
+"""A document that was updated longer ago than this is old: its leader writes it anew every ten seconds, or at its next
+look after that. The leader key alone does not tell: etcd gives every lease its whole time again when it starts."""
 
 
 @dataclass(frozen=True, slots=True)

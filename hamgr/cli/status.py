@@ -19,7 +19,7 @@ from hamgr.cli.param_types import Seconds
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.cli.screen import clipped, fitted
-from hamgr.cli.status_now import quick_look, read_status, written
+from hamgr.cli.status_now import quick_look, read_status, successor, written
 from hamgr.store.errors import StoreError
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 _HANDOVER_S = 1.0  # in which nobody leads though nothing is wrong: a leader gives way to a better node
 _AGAIN_S = 0.1
+_NEW_LEADER = "new-leader"
 
 
 @click.command()
@@ -70,7 +71,8 @@ def _now(target: Target) -> tuple[StatusDoc, bool]:
     try:
         while True:
             doc, led = fetch(store)
-            if led or time.monotonic() > until:
+            changing = not led or any(finding.code == _NEW_LEADER for finding in doc.found)
+            if not changing or time.monotonic() > until:
                 return doc, led
             time.sleep(_AGAIN_S)
     finally:
@@ -78,16 +80,31 @@ def _now(target: Target) -> tuple[StatusDoc, bool]:
 
 
 def fetch(store: Store) -> tuple[StatusDoc, bool]:
-    """The status document and whether there is a leader now, in one read. Raises CommandError, StoreError."""
+    """The status document and whether there is a leader now. Raises CommandError, StoreError."""
     entries = store.transact(reads=("status", "leader")).entries
     led = "leader" in entries
     if "status" not in entries:
         raise CommandError(_nothing_there(store.config.cluster, led), Exit.NO_OBJECT)
     try:
         doc = read_status(entries["status"].value, store.config.cluster, store.alarms())
-        return doc if led else _unled(doc, store), led
+        return _under(entries["leader"].value, doc, store) if led else _unled(doc, store), led
     except ValueError as error:
         raise CommandError(f"the status in etcd cannot be read: {error}") from None
+
+
+def _under(leader: object, doc: StatusDoc, store: Store) -> StatusDoc:
+    """The document, with a finding where its writer is gone and the next leader has written none yet. That of one who
+    has only given way is as good as a new one."""
+    from hamgr.store.membership import MEMBERS
+
+    node = successor(doc, leader)
+    if not node or store.get(MEMBERS + doc.leader) is not None:
+        return doc
+    text = (
+        f"this is what {doc.leader} wrote, whose hamgrd is gone: {node} leads now, and has not said yet how the "
+        "cluster is (`hamgr events -n 5`)"
+    )
+    return doc.with_findings((Finding(_NEW_LEADER, text, node=doc.leader), *doc.found))
 
 
 def _unled(doc: StatusDoc, store: Store) -> StatusDoc:

@@ -51,14 +51,21 @@ def at_once(options: Sequence[str]) -> int | None:
 
 
 def quick_look(config: StoreConfig) -> StatusDoc | None:
-    """What the present leader has written; None: nobody leads, or this way does not do."""
+    """What the present leader has written; None: nobody leads, it has written nothing yet, or this way does not do."""
     seen = glance(config, ("status", "leader"))
     if seen is None or not {"status", "leader"} <= seen[0].keys():
         return None
     try:
-        return read_status(seen[0]["status"], config.cluster, seen[1])
+        doc = read_status(seen[0]["status"], config.cluster, seen[1])
     except ValueError:
         return None
+    return None if successor(doc, seen[0]["leader"]) else doc
+
+
+def successor(doc: StatusDoc, leader: Any) -> str:
+    """The node that leads by the value of the leader key, if another one wrote the document; else empty."""
+    node = str(leader.get("node", "")) if isinstance(leader, dict) else ""
+    return node if node != doc.leader else ""
 
 
 def written(doc: StatusDoc, *, led: bool, full: bool) -> str:

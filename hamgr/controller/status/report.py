@@ -322,6 +322,7 @@ class Reporter:
         for text in self.unusable:
             yield Finding("key-unusable", text)
         yield from self._degraded()
+        yield from self._members_gone()
         yield from self._kubelets()
         yield from self._held_fencing()
         for text in self._fences.device_troubles():
@@ -342,6 +343,14 @@ class Reporter:
             for resource, why in history.degraded(state).items():
                 text = f"{resource} on {state.name} serves, but not as it should: {why}"
                 yield Finding("resource-degraded", text, CRITICAL, resource, state.name)
+
+    def _members_gone(self) -> Iterator[Finding]:
+        """Nodes that are online by the records alone: a new leader takes some seconds to judge them."""
+        for node in self._cluster.nodes:
+            is_member = self._cluster_state.membership(node) is MembershipState.MEMBER
+            if is_member and node not in self._observations.members:
+                text = f"the hamgrd of {node} is gone, and whether the node lives is not settled yet"
+                yield Finding("member-gone", f"{text} (`hamgr events --node {node}`)", node=node)
 
     def _kubelets(self) -> Iterator[Finding]:
         """Kubelets that do not work, of nodes that are there."""

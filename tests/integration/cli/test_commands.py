@@ -87,13 +87,22 @@ def leader(store, leadership):
 
 def test_a_leader_that_gives_way_to_another_one_is_no_alarm(store, leadership, capsys):
     doc = StatusDoc("sandbox", leader="n1", quorum=True, nodes=(NodeStatus("n1", online=True),))
-    leadership.fenced_txn(puts={"status": doc.to_value()})
+    leadership.fenced_txn(puts={"status": doc.to_value(), "members/n1": {"node": "n1"}})
     leadership.resign()
     successor = threading.Timer(0.3, lambda: store.transact(puts={"leader": {"node": "n2"}}))
     successor.start()
     assert main(["status", "-s"]) == 0
     successor.join()
     assert capsys.readouterr().out.startswith("CLUSTER OK")
+
+
+def test_the_last_word_of_a_leader_that_is_gone_is_not_ok_under_the_next(store, leadership, capsys):
+    doc = StatusDoc("sandbox", leader="n1", quorum=True, nodes=(NodeStatus("n1", online=True),))
+    leadership.fenced_txn(puts={"status": doc.to_value()})
+    leadership.resign()
+    store.transact(puts={"leader": {"node": "n2"}})
+    assert main(["status", "-s"]) == 1
+    assert capsys.readouterr().out.startswith("CLUSTER WARN: this is what n1 wrote, whose hamgrd is gone: n2 leads")
 
 
 def test_status_is_what_the_leader_published(store, leadership, capsys):

@@ -518,6 +518,15 @@ def test_a_database_that_would_fail_over_to_a_cold_node_is_a_warning_after_a_whi
     assert desk.look().findings == ()
 
 
+def test_a_member_that_is_gone_is_not_ok_while_it_is_still_to_be_judged() -> None:
+    """As under a new leader, which gives members some seconds to come back, and judges nobody before its stamps."""
+    desk = Desk(running())
+    desk.world.lose("n2")
+    assert [(f.code, f.severity, f.node) for f in desk.look().findings] == [("member-gone", WARNING, "n2")]
+    desk.world.join("n2")
+    assert desk.look().findings == ()
+
+
 def test_a_fence_that_failed_and_that_nothing_waits_for_is_a_warning() -> None:
     world = fence_failed()
     world.join("n2")
