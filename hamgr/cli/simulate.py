@@ -23,7 +23,8 @@ from hamgr.scheduler.engine import effective_time, run
 
 TYPE_CHECKING = False  # as typing has it; neither that nor datetime is cheap enough to import for an annotation
 if TYPE_CHECKING:
-    pass
+    from hamgr.clusterfile.load import ClusterFile
+    from hamgr.controller.fencing.forecast import Wait
 
 
 def _failures(texts: list[str], cib: Cib, now: int) -> dict[str, int]:
@@ -76,19 +77,19 @@ def _moment(text: str) -> int:
     return moment
 
 
-def _cib(options: Options) -> Cib:
+def _input(options: Options) -> tuple[Cib, ClusterFile | None]:
     if bool(options.file) == options.live:
         raise CommandError("name one thing to simulate: a CIB.xml, a cluster file, or --live", Exit.USAGE)
     if options.with_file and not options.live:
         raise CommandError("--with FILE changes what --live simulates: add --live, or name the file alone", Exit.USAGE)
-    cib = (
+    cib, file = (
         simulate_input.live(options.config, options.with_file)
         if options.live
         else simulate_input.from_file(options.file)
     )
     for name in (*options.node_up, *options.node_down, *options.node_fail):
         _known_node(name, cib)
-    return simulator.inject(cib, options.node_up, options.node_down, options.node_fail)
+    return simulator.inject(cib, options.node_up, options.node_down, options.node_fail), file
 
 
 def main(argv: list[str]) -> int:
@@ -119,7 +120,8 @@ def _run(options: Options) -> int:
     if options.help:
         sys.stdout.write(simulate_options.help_text())
         return Exit.OK
-    now, cib = _moment(options.at), _cib(options)
+    now = _moment(options.at)
+    cib, file = _input(options)
     failing = _failures(options.op_fail, cib, now)
     transition = schedule(cib, now)
     for warning in transition.warnings:
@@ -130,14 +132,24 @@ def _run(options: Options) -> int:
         simulation = simulator.execute(cib, transition, now, failing)
         for key in _unhappened(failing, simulation):
             print(f"warning: --op-fail: there is no {key} in this transition, so it cannot fail", file=sys.stderr)
+        waits = _waits(file, cib, transition, now)
         show = _text if options.output == "text" else _json
-        sys.stdout.write(_written(show(cib, now, transition, simulation), options.output))
+        sys.stdout.write(_written(show(cib, now, transition, simulation, waits), options.output))
     if options.show_scores and options.output == "text":
         from hamgr.cli.render.scores import score_lines
 
         sys.stdout.write("\n".join(("\nAllocation scores:", *score_lines(run(cib, now)))) + "\n")
     sys.stdout.flush()
     return Exit.OK
+
+
+def _waits(file: ClusterFile | None, cib: Cib, transition: Transition, now: int) -> list[Wait]:
+    """For how much of a fence each start waits; of Pacemaker's CIB nothing is said that crm_simulate does not say."""
+    if file is None or not any(action.task == "stonith" for action in transition.actions):
+        return []
+    from hamgr.controller.fencing.forecast import waits
+
+    return list(waits(file, cib, transition, now))
 
 
 def _written(text: str, output: str) -> str:
@@ -151,18 +163,23 @@ def _written(text: str, output: str) -> str:
     return as_document(json.loads(text), output) + "\n"
 
 
-def _json(_cib: Cib, now: int, transition: Transition, simulation: simulator.Simulation) -> str:
+def _json(_cib: Cib, now: int, transition: Transition, simulation: simulator.Simulation, waits: list[Wait]) -> str:
     from hamgr.cli.render.json import render
 
-    return render(transition, simulator.view(simulation.cib, now))
+    return render(transition, simulator.view(simulation.cib, now), waits)
 
 
-def _text(cib: Cib, now: int, transition: Transition, simulation: simulator.Simulation) -> str:
+def _text(cib: Cib, now: int, transition: Transition, simulation: simulator.Simulation, waits: list[Wait]) -> str:
     from hamgr.cli.render.simulate import render
     from hamgr.scheduler.unpack import status
 
     when = effective_time(cib, now)
-    return render(status.unpack(cib, when), transition, simulation, status.unpack(simulation.cib, when))
+    text = render(status.unpack(cib, when), transition, simulation, status.unpack(simulation.cib, when))
+    if not waits:
+        return text
+    from hamgr.cli.render.fence_waits import wait_lines
+
+    return text + "".join(f"{line}\n" for line in wait_lines(waits))
 
 
 def _why(name: str, cib: Cib, now: int, output: str) -> str:

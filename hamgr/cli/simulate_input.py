@@ -14,14 +14,15 @@ TYPE_CHECKING = False  # as typing has it; neither that nor pathlib is cheap eno
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from hamgr.clusterfile.load import ClusterFile
     from hamgr.scheduler.state.working_set import WorkingSet
 
 
 _NAMES_TOLD = 20
 
 
-def from_file(path: str) -> Cib:
-    """A CIB's XML, or (by its ending, .yaml or .yml) a cluster file; raises CommandError.
+def from_file(path: str) -> tuple[Cib, ClusterFile | None]:
+    """A CIB's XML, or (by its ending, .yaml or .yml) a cluster file, and that file then; raises CommandError.
 
     A cluster file records no state: its nodes are taken to be online, with nothing running yet.
     """
@@ -30,9 +31,10 @@ def from_file(path: str) -> Cib:
 
         from hamgr.cli.cluster_file import read_cluster_file
 
-        return all_up(read_cluster_file(Path(path))[0].to_cib())
+        file = read_cluster_file(Path(path))[0]
+        return all_up(file.to_cib()), file
     try:
-        return load_xml(path if path != "-" else "/dev/stdin")
+        return load_xml(path if path != "-" else "/dev/stdin"), None
     except CibError as error:
         raise CommandError(f"{path if path != '-' else 'standard input'}: {error}", Exit.CONFIG) from None
     except OSError as error:
@@ -66,8 +68,8 @@ def resource_names(work: WorkingSet) -> list[str]:
     return list(dict.fromkeys(name for rsc in work.by_id.values() for name in (rsc.id.partition(":")[0], rsc.id)))
 
 
-def live(config: str, with_file: str = "") -> Cib:
-    """What the leader would put to the scheduler now, read from etcd. Raises CommandError, StoreError.
+def live(config: str, with_file: str = "") -> tuple[Cib, ClusterFile]:
+    """What the leader would put to the scheduler now, and by which file; from etcd. Raises CommandError, StoreError.
 
     ``config`` is the path of hamgrd's settings file; empty: the usual places. ``with_file`` is a cluster file that
     takes the place of the one in force.
@@ -81,9 +83,10 @@ def live(config: str, with_file: str = "") -> Cib:
     try:
         found = read_live(store)
         if not with_file:
-            return found.cib()
+            return found.cib(), found.cluster_file
         from hamgr.cli.cluster_file import read_cluster_file
 
-        return found.cib(read_cluster_file(Path(with_file))[0])
+        file = read_cluster_file(Path(with_file))[0]
+        return found.cib(file), file
     finally:
         store.close()

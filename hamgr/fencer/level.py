@@ -90,6 +90,11 @@ class LevelSpec:
         return self.isolation is not None
 
     @property
+    def proves_each_disk(self) -> bool:
+        """Whether the detach of a disk is a proof of its own, by which what was on it may start elsewhere."""
+        return Phase.DETACH in self.phases and not self.proves_node_off
+
+    @property
     def switches_off(self) -> bool:
         """Whether it switches the node off itself."""
         return self.isolation is not None and self.isolation.switches_off

@@ -289,7 +289,7 @@ def _release_early(record: FenceRecord, seen: Seen, attached: Collection[str]) -
     Only of a node that is dead as far as anybody sees: a living kubelet has to report the unmount first.
     """
     lives = record.target.alive or seen.kubelet_lives
-    if spec_of(record).proves_node_off or record.target.pods is not None or lives:
+    if not spec_of(record).proves_each_disk or record.target.pods is not None or lives:
         return None
     gone = tuple(volume for volume in record.volumes if volume.pv not in attached)
     known = {proof.subject for proof in record.released}

@@ -6,19 +6,22 @@ from hamgr.cli.json_text import dumps
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from typing import Any
 
+    from hamgr.controller.fencing.forecast import Wait
     from hamgr.scheduler.simulator import NodeView, StatusView
     from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
 
-def render(transition: Transition, revised: StatusView) -> str:
+def render(transition: Transition, revised: StatusView, waits: Sequence[Wait] = ()) -> str:
     """What ``--output json`` prints."""
-    return dumps(plain(transition, revised)) + "\n"
+    told = [{"fence": w.fence, "resource": w.resource, "node": w.node, "disks": w.disks} for w in waits]
+    return dumps(plain(transition, revised) | ({"waits": told} if told else {})) + "\n"
 
 
 def plain(transition: Transition, revised: StatusView) -> dict[str, Any]:
-    """The same as plain values."""
+    """What crm_simulate says, too, as plain values."""
     return {
         "actions": [_line(line) for line in transition.summary],
         "graph": {"actions": [_action(action) for action in transition.actions], "edges": transition.edges},

@@ -8,63 +8,85 @@ since those edges of the transition stay.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from hamgr.cib.model import Cib, Colocation, Group, Primitive, Resource
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.controller.transition.disk_order import disks_of, holds_disk
 from hamgr.controller.tree import tree, values_of
-from hamgr.fencer.records import FenceRecord
+from hamgr.fencer.records import FenceRecord, VolumeRef
 from hamgr.scheduler.transition import Transition
 
 
 def released_resources(cib: Cib, agents: Agents, record: FenceRecord) -> frozenset[str]:
-    """The ids of all resources, groups included, that are free by what the record of a node's fence says by now.
+    """The ids of all resources, groups included, that are free by what the record of a node's fence says by now."""
+    proved = {proof.subject for proof in record.released}
+    needed = proofs_needed(cib, agents, record.target.node, record.volumes)
+    return frozenset(name for name, volumes in needed.items() if volumes <= proved)
 
-    cib: with what is on record of the nodes. Clones and bundles wait for the end of the fence, and so does whatever is
-    not known to have its data on the disks that the fence has found.
+
+def proofs_needed(cib: Cib, agents: Agents, node: str, volumes: Sequence[VolumeRef]) -> dict[str, frozenset[str]]:
+    """Of each resource that can be free before a node's fence has ended, groups included: the volumes that have to be
+    proved gone for that.
+
+    cib: with what is on record of the nodes. volumes: what the fence has found. Clones and bundles wait for the end of
+    the fence, and so does whatever is not known to have its data on these.
     """
-    proved = _Proved(cib, agents, record)
-    free = {top.id for top in cib.resources if proved.covers(top)}
-    linked = list(_colocated(cib))
-    while held := {name for together in linked if not together <= free for name in together & free}:
-        free -= held
-    return frozenset(part.id for top in cib.resources if top.id in free for part in tree(top))
+    found = _Found(cib, agents, node, volumes)
+    needed = {top.id: found.volumes_of(top) for top in cib.resources}
+    for together in _joined(_colocated(cib)):
+        each = [needed[name] for name in together]
+        needed |= dict.fromkeys(together, frozenset[str]().union(*each) if all(each) else frozenset())
+    return {part.id: needed[top.id] for top in cib.resources if needed[top.id] for part in tree(top)}
 
 
-class _Proved:
-    """The disks of a fence that are proved gone, and who has used which."""
+class _Found:
+    """The volumes of a fence, and who has used which."""
 
-    def __init__(self, cib: Cib, agents: Agents, record: FenceRecord) -> None:
-        node, proofs = record.target.node, {proof.subject for proof in record.released}
+    def __init__(self, cib: Cib, agents: Agents, node: str, volumes: Sequence[VolumeRef]) -> None:
         self._agents = agents
         self._node = node
-        self._disks = {(volume.namespace, volume.claim) for volume in record.volumes if volume.pv in proofs}
-        self._used = [(volume.users, volume.pv in proofs) for volume in record.volumes]
+        self._of_claim: dict[tuple[str, str], set[str]] = defaultdict(set)
+        self._of_pod: dict[str, set[str]] = defaultdict(set)
+        for volume in volumes:
+            self._of_claim[volume.namespace, volume.claim].add(volume.pv)
+            for user in volume.users:
+                self._of_pod[user].add(volume.pv)
         self._entries = {e.id: e for state in cib.node_states if state.name == node for e in state.resources}
 
-    def covers(self, top: Resource) -> bool:
-        """Whether a resource has disks there, and all of them are proved gone."""
+    def volumes_of(self, top: Resource) -> frozenset[str]:
+        """All that a resource may write to there; empty: it has no disks, or may write to something else."""
         if not isinstance(top, Group | Primitive):
-            return False
-        gone: list[bool] = []
+            return frozenset()
+        volumes: set[str] = set()
         for member in top.members if isinstance(top, Group) else (top,):
-            disks = self._disks_of(member)
-            if disks is None:
-                return False
-            gone += disks
-        return bool(gone) and all(gone)
+            its = self._written_by(member)
+            if its is None:
+                return frozenset()
+            volumes |= its
+        return frozenset(volumes)
 
-    def _disks_of(self, primitive: Primitive) -> list[bool] | None:
-        """Of each disk whether it is proved gone; None: where it writes to is not known."""
+    def _written_by(self, primitive: Primitive) -> set[str] | None:
+        """None: where it writes to is not known."""
         entry = self._entries.get(primitive.id)
         known = [values_of(primitive), {} if entry is None or entry.started is None else entry.started.params]
         if capabilities_of(self._agents, primitive.agent).runs_nothing:
-            return []
+            return set()
         if any(holds_disk(self._agents, primitive.agent, params) for params in known):
-            return [disk in self._disks for params in known for disk in disks_of(params)] or None
+            each = [self._of_claim[disk] for params in known for disk in disks_of(params)]
+            return set[str]().union(*each) if each and all(each) else None
         pods = {f"{params.get('namespace') or 'default'}/{primitive.id}-{self._node}" for params in known if params}
-        return [gone for users, gone in self._used if pods & set(users)] or None
+        return {volume for pod in pods for volume in self._of_pod[pod]} or None
+
+
+def _joined(sets: Iterable[frozenset[str]]) -> list[frozenset[str]]:
+    """The same, where those that have something in common are one."""
+    joined: list[frozenset[str]] = []
+    for one in sets:
+        touched = [other for other in joined if other & one]
+        joined = [*(other for other in joined if not other & one), one.union(*touched)]
+    return joined
 
 
 def _colocated(cib: Cib) -> Iterator[frozenset[str]]:

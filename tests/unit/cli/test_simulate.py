@@ -245,6 +245,36 @@ def test_a_cluster_file_with_a_failed_node(tmp_path: Path, capsys: pytest.Captur
     assert capsys.readouterr().out.startswith("a is stopped. It will be started on n2.\n")
 
 
+WITH_DISKS = """\
+cluster: test
+nodes: [n1, n2]
+resources:
+  - group: g
+    members:
+      - {id: disk, agent: volume, params: {claim: data}}
+      - {id: db, agent: pod, params: {template_from: deployment/db}}
+  - {id: other, agent: dummy}
+"""
+WAITS = """
+Starts That Wait For The Fence Of n1:
+  * disk on n2   until proved detached: claim default/data, the claims of default/deployment/db
+  * db on n2     until proved detached: claim default/data, the claims of default/deployment/db
+  * other on n2  until the whole fence has ended
+"""
+
+
+def test_for_how_much_of_a_fence_each_start_waits(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    path = tmp_path / "cluster.yaml"
+    path.write_text(WITH_DISKS)
+    assert main([str(path), "--node-fail", "n1"]) == 0
+    assert capsys.readouterr().out.endswith(WAITS)
+    assert main([str(path), "--node-fail", "n1", "-o", "json"]) == 0
+    waits = json.loads(capsys.readouterr().out)["waits"]
+    assert waits[-1] == {"fence": "n1", "resource": "other", "node": "n2", "disks": []}
+    assert main([str(path), "-o", "json"]) == 0
+    assert "waits" not in json.loads(capsys.readouterr().out)
+
+
 def test_a_live_cluster_is_configuration_and_record_together() -> None:
     states = [NodeState(name, in_ccm=True, crmd=True, join="member", expected="member") for name in ("n1", "n2")]
     entries = {

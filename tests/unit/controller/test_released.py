@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fixtures.leader_world import World
+from fixtures.leader_world import World, cluster_file
 
+from hamgr.controller.fencing.forecast import waits
 from hamgr.fencer.records import FenceRecord, Phase, PodRef, Proof, VolumeRef
 
 GROUP = """
@@ -108,3 +109,43 @@ def test_what_is_colocated_is_free_together(other: str) -> None:
     assert starts(world) == []
     release(world, record, "b")
     assert starts(world) == (["b-disk"] if other == "other" else ["a-disk", "b-disk"])
+
+
+@pytest.mark.parametrize(
+    ("more", "of_a"),
+    [
+        ("", "a"),
+        ("  - colocation: {resource: g-a, with: g-b, score: 5}\n", "ab"),
+        ("  - colocation: {resource: g-a, with: other, score: 5}\n", ""),
+        (
+            "  - colocation: {resource: g-a, with: g-b, score: 5}\n"
+            "  - colocation: {resource: other, with: g-b, score: 5}\n",
+            "",
+        ),
+        ("  - order: {first: g-b, then: g-a}\n", "ab"),
+        ("  - order: {first: other, then: g-a}\n", ""),
+    ],
+)
+@pytest.mark.parametrize("proved", ["a", "b", "ab"])
+def test_the_simulator_foresees_what_the_leader_starts(more: str, of_a: str, proved: str) -> None:
+    world, record = crashed(FILE + more)
+    foreseen = list(waits(world.cluster.file, world.cluster.cib(), world.transitions.run.transition, int(world.time)))
+    disks = {wait.resource: "".join(disk.removeprefix("claim default/") for disk in wait.disks) for wait in foreseen}
+    assert (disks["a-disk"], disks["a"], disks["other"]) == (of_a, of_a, "")
+    release(world, record, *proved)
+    for _ in range(20):
+        world.advance()
+        for op in [op for op in world.executor.in_flight if op.node != "n2"]:
+            world.end(op)
+    started = {name for name, node in world.truth if node != "n2"}
+    assert started == {name for name, needed in disks.items() if needed and set(needed) <= set(proved)}
+
+
+@pytest.mark.parametrize(("levels", "early"), [("stop, volume, manual", True), ("watchdog, volume", False)])
+def test_a_level_that_proves_the_node_off_is_waited_for_as_a_whole(levels: str, early: bool) -> None:
+    world, _ = crashed()
+    file, transition = (
+        cluster_file(f"{FILE}fencing: {{levels: [{levels}]}}\n", world.agents.specs()),
+        world.transitions.run.transition,
+    )
+    assert any(wait.disks for wait in waits(file, world.cluster.cib(), transition, int(world.time))) is early
