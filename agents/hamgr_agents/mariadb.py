@@ -70,6 +70,15 @@ SQL_PARAMETERS = (
         reloadable=True,
     ),
 )
+_READY_BY = Parameter(
+    "ready_by",
+    "Whose word ends a start. sql: the server's first answer, without waiting for the next readiness probe of any "
+    "container. That brings clients sooner only through a Service without selector.",
+    type="select",
+    default="probe",
+    choices=("probe", "sql"),
+    reloadable=True,
+)
 
 _LOST = 2013  # the client's own: no answer to a statement
 _TOO_MANY_CONNECTIONS = 1040
@@ -103,7 +112,7 @@ class MariaDbAgent(PodAgent):
             "The password is read from the Secret that the template names for MARIADB_ROOT_PASSWORD or "
             "MYSQL_ROOT_PASSWORD, unless secret and secret_key name another."
         ),
-        parameters=(*PARAMETERS, *SQL_PARAMETERS),
+        parameters=(*PARAMETERS, *SQL_PARAMETERS, _READY_BY),
         actions=ACTIONS,
         exactly_one_of=(("template", "template_from", "image"),),
         capabilities=Capabilities(replaces=("mysql", "mariadb")),
@@ -131,6 +140,9 @@ class MariaDbAgent(PodAgent):
                 return Answer(remark=f"{where} {_ALIVE[code]}: {said}", heard=True)
             return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))
         return self._write(ctx, login, where) if writes else Answer(heard=True)
+
+    def goes_by_answer(self, ctx: ActionContext) -> bool:
+        return ctx.text("ready_by") == "sql"
 
     def takes_writes(self, session: Session) -> bool:
         """Whether a row may be written to the server, which has to answer in any case."""

@@ -46,7 +46,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgent, port_of
-from hamgr_agents.observation import access, volume_behind, waiting
+from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication.accounts import keep_replica_account
@@ -284,7 +284,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: it has to follow the master first")
         return super().park(ctx)
 
-    def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | str:
+    def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
         replaced = self._replaced(ctx, from_json(ctx.record.read()))
         if judged.state in _COMES_UP and replaced and _replaced_by(pod) != replaced:
             # Once its server has started as that of a master, what only it has written is no longer taken back.

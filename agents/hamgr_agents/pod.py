@@ -20,6 +20,7 @@ from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
+    ANNOTATION_ANSWERED,
     ANNOTATION_LENT,
     ANNOTATION_PARKED,
     LABEL_CLUSTER,
@@ -63,6 +64,7 @@ from hamgr.kube.pods import (
     judge_pod,
     node_of,
     of_resource,
+    unready_run,
 )
 from hamgr.kube.volumes import (
     SINGLE_WRITER,
@@ -72,7 +74,7 @@ from hamgr.kube.volumes import (
 )
 from hamgr_agents.departure import why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
-from hamgr_agents.observation import access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
+from hamgr_agents.observation import Due, access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
 from hamgr_agents.parking import let_it_wait, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
@@ -90,6 +92,7 @@ from hamgr_agents.pod_template import (
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
 
 _CONNECT_S = 1.0
+_ASK_AGAIN_S = 0.2  # an application that is starting
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
 _KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
@@ -220,7 +223,7 @@ class PodAgent(Agent):
 
         begun = _Begun(last_resort=bool(no_kubelet(ctx)))
 
-        def step() -> ActionResult | str:
+        def step() -> ActionResult | Due | str:
             wanted = self._wanted_or_why_not(ctx)
             if isinstance(wanted, ActionResult):
                 return wanted
@@ -261,7 +264,7 @@ class PodAgent(Agent):
         except TemplateError as error:
             return ActionResult(Ocf.ERR_CONFIGURED, str(error))
 
-    def _step_towards_ready(self, ctx: ActionContext, wanted: Obj, begun: _Begun) -> ActionResult | str:
+    def _step_towards_ready(self, ctx: ActionContext, wanted: Obj, begun: _Begun) -> ActionResult | Due | str:
         name = name_of(wanted)
         if (elsewhere := self._clear_other_nodes(ctx)) is not None:
             return elsewhere
@@ -365,10 +368,19 @@ class PodAgent(Agent):
 
     def _adopt(self, ctx: ActionContext, pod: Obj) -> None:
         """Make the parked pod the real one; the precondition keeps a late call from touching another pod."""
-        metadata = {"uid": uid_of(pod), "resourceVersion": revision_of(pod), "annotations": {ANNOTATION_PARKED: None}}
-        access(ctx).kube.patch_merge(POD.path(name_of(pod), ctx.text("namespace")), {"metadata": metadata})
+        _annotate(ctx, pod, ANNOTATION_PARKED, None)
 
-    def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | str:
+    def goes_by_answer(self, ctx: ActionContext) -> bool:
+        """Whether a start ends when the application answers, though the pod's readiness probe has not said so yet."""
+        del ctx
+        return False
+
+    def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
+        if judged.state is PodState.UNREADY and self.goes_by_answer(ctx) and (run := unready_run(pod)):
+            if self.ask(ctx, pod) != Answer(heard=True):  # whatever it has to say is for the probe to judge
+                return Due(judged.why, _ASK_AGAIN_S)
+            _annotate(ctx, pod, ANNOTATION_ANSWERED, run)
+            return ActionResult(Ocf.OK)
         if judged.state is PodState.READY:
             answer = self.ask(ctx, pod)
             if answer.broken:
@@ -688,6 +700,12 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None) -> None:
+    """None takes it off. Raises Conflict when the pod has changed since it was read."""
+    metadata = {"uid": uid_of(pod), "resourceVersion": revision_of(pod), "annotations": {name: value}}
+    access(ctx).kube.patch_merge(POD.path(name_of(pod), ctx.text("namespace")), {"metadata": metadata})
 
 
 def _no_connection(ctx: ActionContext, pod: Obj) -> str:

@@ -275,6 +275,9 @@ class ServiceAgent(Agent):
         if service is None:
             return ActionResult(Ocf.NOT_RUNNING, f"Service {namespace}/{ctx.text('service')} does not exist")
         if not is_ready(pod) and not is_ours_to_lead(service):
+            if judge_pod(pod).state is PodState.READY:  # to its own monitor all is well
+                why = f"pod {name} answers, but its readiness probe does not say so, and clients wait for that"
+                return self._behind(ctx, why, "leave `selector` out of the Service, or mend the probe")
             return ActionResult(Ocf.OK, f"pod {name} is not ready, so clients wait")  # its own monitor judges that
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)
@@ -286,17 +289,16 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.OK)
         if _is_active(ask_for(ctx, POD, name, namespace)):  # a fence may just have led the clients away
             self._lead(ctx, pod)
-        return self._behind(ctx, name)
+        why = f"pod {name} is ready and active, but not among the endpoints of {namespace}/{ctx.text('service')} yet"
+        return self._behind(ctx, why, "does Kubernetes' controller manager work?")
 
-    def _behind(self, ctx: ActionContext, pod: str) -> ActionResult:
-        """Of endpoints that do not show a pod that is ready and active: degraded once that has lasted."""
+    def _behind(self, ctx: ActionContext, why: str, advice: str) -> ActionResult:
+        """Of endpoints that do not show a pod that serves and is active: degraded once that has lasted."""
         with self._lock:
             since = self._lagging.setdefault((ctx.name, ctx.node), ctx.clock())
-        service = f"{ctx.text('namespace')}/{ctx.text('service')}"
-        why = f"pod {pod} is ready and active, but not among the endpoints of {service} yet"
         if ctx.clock() - since < _PATIENCE_S:
             return ActionResult(Ocf.OK, why)
-        return ActionResult(Ocf.DEGRADED, f"{why}: does Kubernetes' controller manager work?")
+        return ActionResult(Ocf.DEGRADED, f"{why}: {advice}")
 
     def _known_slices(self, ctx: ActionContext) -> list[Obj]:
         return access(ctx).cache.list(ENDPOINT_SLICE, ctx.text("namespace"))
@@ -307,7 +309,7 @@ class ServiceAgent(Agent):
     def _watched(self, ctx: ActionContext) -> object:
         """What moves a waiting start or stop on: the Service's endpoints and the pod."""
         pod = access(ctx).cache.get(POD, pod_name(_active_instance(ctx), ctx.node), ctx.text("namespace"))
-        return (tuple(self._known_endpoints(ctx)), pod is not None and is_ready(pod))
+        return (tuple(self._known_endpoints(ctx)), judge_pod(pod).state)
 
     def validate_all(self, ctx: ActionContext) -> ActionResult:
         """Also: the Service exists, or is to be created here."""

@@ -16,6 +16,7 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    ANNOTATION_ANSWERED,
     ANNOTATION_PARKED,
     LABEL_CLUSTER,
     LABEL_INSTANCE,
@@ -60,7 +61,7 @@ class PodState(Enum):
     ABSENT = "absent"
     PARKED = "parked"  # waits for its volume on a standby node: no container has run
     STARTING = "starting"
-    READY = "ready"
+    READY = "ready"  # by its probe, or until that says something new by its application's own answer
     CUT_OFF = "cut off"  # runs and is well by its kubelet's last word; Kubernetes has its node for not ready
     UNREADY = "unready"  # runs, but its readiness probe says no, or a container is being restarted in place
     CRASHING = "crashing"  # the kubelet waits between restarts (CrashLoopBackOff)
@@ -95,7 +96,7 @@ def _state(pod: Mapping[str, Any]) -> tuple[PodState, str]:
         return PodState.ENDED, _ended(pod)
     if status.get("phase") in _FINAL:
         return PodState.UNREADY, f"was given up (phase {status['phase']}) while its containers may still run"
-    if is_ready(pod):
+    if is_ready(pod) or _has_answered(pod):
         return PodState.READY, ""
     if _is_cut_off(pod):
         return PodState.CUT_OFF, "was taken out of its Services, since Kubernetes counts its node as not ready"
@@ -150,6 +151,24 @@ def is_ready(pod: Mapping[str, Any]) -> bool:
     conditions = (pod.get("status") or {}).get("conditions") or []
     said = any(c.get("type") == "Ready" and c.get("status") == "True" for c in conditions)
     return said and not is_terminating(pod)
+
+
+def unready_run(pod: Mapping[str, Any]) -> str:
+    """A name for this run of a pod that lacks nothing but its probes' word; empty: it lacks something else, or nothing.
+
+    Each restart of a container and each change of the condition Ready makes it another one.
+    """
+    containers, ready = (pod.get("status") or {}).get("containerStatuses") or [], _condition(pod, "Ready")
+    running = all("running" in (each.get("state") or {}) and each.get("containerID") for each in containers)
+    gated = (pod.get("spec") or {}).get("readinessGates")
+    if not (containers and running and address_of(pod)) or gated or ready.get("status") != "False" or _is_cut_off(pod):
+        return ""
+    return " ".join([*(each["containerID"] for each in containers), str(ready.get("lastTransitionTime") or "-")])
+
+
+def _has_answered(pod: Mapping[str, Any]) -> bool:
+    answered = annotations_of(pod).get(ANNOTATION_ANSWERED)
+    return bool(answered) and answered == unready_run(pod)
 
 
 def _is_cut_off(pod: Mapping[str, Any]) -> bool:

@@ -46,7 +46,7 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
-from hamgr.kube.pods import is_parked, is_ready, node_of
+from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
 from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, in_use, volume_of, written_sources
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
@@ -251,7 +251,7 @@ class Parking:
 
     def _look_after(self, primitive: Primitive, cache: Cache) -> None:
         pods = self._pods(primitive.id, cache)
-        active = [node_of(pod) for pod in pods if is_ready(pod)]
+        active = [node_of(pod) for pod in pods if judge_pod(pod).state is PodState.READY]
         if len(active) != 1 or any(record.target.node == active[0] for record in self._fences.running):
             return
         wanted = None

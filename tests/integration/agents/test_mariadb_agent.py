@@ -30,6 +30,7 @@ from hamgr.kube.errors import Barred
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.host import DiskView, HostView
 from hamgr.kube.objects import POD, SECRET, uid_of
+from hamgr.kube.pods import is_ready
 
 Context = Callable[..., ActionContext]
 
@@ -183,6 +184,23 @@ def test_started_means_that_it_answers(
         agent.perform("start", context("db", "n1", timeout_s=1.0, **params))
     server.thaw()
     assert agent.perform("start", context("db", "n1", **params)).rc is Ocf.OK
+
+
+def test_its_answer_may_end_a_start_before_its_probe_does(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
+) -> None:
+    world.script.unready.add("db-n1")
+    agent, early = MariaDbAgent(), {**params, "ready_by": "sql"}
+    with pytest.raises(ActionTimeout, match="is not ready"):
+        agent.perform("start", context("db", "n1", timeout_s=1.0, **params))
+    server.freeze()
+    with pytest.raises(ActionTimeout, match="is not ready"):
+        agent.perform("start", context("db", "n1", timeout_s=1.0, **early))
+    server.thaw()
+    _, ctx, _ = monitored(context, early)
+    assert not is_ready(world.kube.get(POD.path("db-n1", "default")))
+    server.freeze()
+    assert "does not answer" in agent.perform("monitor", ctx).reason
 
 
 def test_a_hung_server_has_the_grace_and_no_more(

@@ -14,6 +14,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import ENDPOINT_SLICE, POD, SERVICE, labels_of
+from hamgr.kube.pods import unready_run
 from hamgr.kube.services import endpoints, lead_to
 
 Context = Callable[..., ActionContext]
@@ -181,6 +182,33 @@ def test_endpoints_that_stand_still_fail_no_start_and_are_told(world: ScriptedCl
     world.script.no_endpoints = False
     world.nudge()
     wait_until(lambda: AGENT.perform("monitor", ctx).reason == "")
+
+
+def add_pod_that_has_answered(world: ScriptedCluster) -> None:
+    world.script.unready.add("db-n1")
+    add_pod(world, "n1")
+    path = POD.path("db-n1", "default")
+    world.kube.patch_merge(
+        path, {"metadata": {"annotations": {"hamgr.io/answered": unready_run(world.kube.get(path))}}}
+    )
+
+
+def test_clients_are_led_to_a_pod_that_has_answered_before_its_probe(world: ScriptedCluster, context: Context) -> None:
+    add_service(world, {})
+    add_pod_that_has_answered(world)
+    assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+    assert [(e.pod, e.ready) for e in endpoints(world.kube, "default", "db")] == [("db-n1", True)]
+
+
+def test_that_a_selector_keeps_clients_from_such_a_pod_is_told(world: ScriptedCluster, context: Context) -> None:
+    add_service(world, SELECTOR)
+    add_pod_that_has_answered(world)
+    assert AGENT.perform("start", context("ip", "n1", timeout_s=1.0, **PARAMS)).rc is Ocf.OK
+    now = [100.0]
+    ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9)
+    wait_until(lambda: "readiness probe does not say so" in AGENT.perform("monitor", ctx).reason)
+    now[0] += 5.0
+    assert AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED
 
 
 def test_lagging_endpoints_do_not_fail_a_stop(world: ScriptedCluster, context: Context) -> None:

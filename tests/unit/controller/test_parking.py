@@ -17,6 +17,7 @@ from hamgr.controller.state.in_flight import PARK
 from hamgr.fencer.reasons import reason
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import NODE, POD, PV, PVC
+from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
 from hamgr.store.values import Change, Entry
 
@@ -118,6 +119,22 @@ def test_a_pod_is_parked_where_the_resource_would_go() -> None:
     assert orders(world, Pods(n1=False)) == [("park", "n2")]
     world.executor.in_flight.clear()
     assert orders(world, Pods(n1=False, n2=True)) == []
+
+
+def test_and_for_one_that_has_answered_before_its_probe() -> None:
+    class Answered(Pods):
+        def list(self, kind: object, namespace: object = None, labels: Mapping[str, str] | None = None) -> list[Any]:
+            pods = super().list(kind, namespace, labels)
+            for pod in pods:
+                pod["status"] |= {
+                    "podIP": "10.0.0.1",
+                    "conditions": [{"type": "Ready", "status": "False"}],
+                    "containerStatuses": [{"name": "c", "containerID": "1", "state": {"running": {}}}],
+                }
+                pod["metadata"]["annotations"]["hamgr.io/answered"] = unready_run(pod)
+            return pods
+
+    assert orders(at_rest("n3"), Answered(n1=False)) == [("park", "n2")]
 
 
 def test_no_pod_waits_for_a_disk_whose_detach_is_no_proof() -> None:

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from hamgr.kube.pods import PodState, ended_cleanly, grace_of, has_ended, has_run, is_parked, judge_pod
+from hamgr.kube.pods import PodState, ended_cleanly, grace_of, has_ended, has_run, is_parked, judge_pod, unready_run
 
 CREATING = {"waiting": {"reason": "ContainerCreating"}}
 RUNNING = {"running": {"startedAt": "t"}}
@@ -181,3 +181,23 @@ def test_a_deletion_by_kubernetes_itself_is_told_with_its_reason() -> None:
     judged = judge_pod({"metadata": metadata, "status": {"phase": "Running", "conditions": [TAINTED]}})
     assert judged.why == "pod p is being deleted (Taint manager: deleting due to NoExecute taint)"
     assert judged.state is PodState.TERMINATING
+
+
+def unready(since: str = "t1", state: dict[str, Any] = RUNNING, container: dict[str, Any] = RAN) -> dict[str, Any]:
+    conditions = [{"type": "Ready", "status": "False", "lastTransitionTime": since}]
+    return pod(state=state, container=container, status={"podIP": "10.0.0.1", "conditions": conditions})
+
+
+@pytest.mark.parametrize(
+    ("later", "state"),
+    [
+        (unready(), PodState.READY),
+        (unready("t2"), PodState.UNREADY),  # its probe has said yes, and then no
+        (unready(state=KILLED), PodState.UNREADY),
+        (unready(container={"containerID": "containerd://2"}), PodState.UNREADY),
+        (unready() | {"spec": {"nodeName": "n1", "readinessGates": [{"conditionType": "x"}]}}, PodState.UNREADY),
+    ],
+)
+def test_an_answer_stands_for_the_probe_until_the_kubelet_has_news(later: dict[str, Any], state: PodState) -> None:
+    metadata = {"name": "db-n1", "annotations": {"hamgr.io/answered": unready_run(unready())}}
+    assert judge_pod(later | {"metadata": metadata}).state is state
