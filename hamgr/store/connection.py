@@ -46,6 +46,8 @@ CHANNEL_OPTIONS = (
     ("grpc.http2.ping_timeout_ms", 2000),  # without it a hung server is noticed after 67 s
     ("grpc.keepalive_permit_without_calls", 1),
     ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.http2.bdp_probe", 0),  # it follows nearly every answer with a ping, to size the window: a second round trip
+    ("grpc.http2.lookahead_bytes", 4 << 20),  # the window, then
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.max_receive_message_length", 64 << 20),
