@@ -27,6 +27,7 @@ from hamgr.kube.objects import (
     LABEL_CLUSTER,
     NODE,
     POD,
+    PV,
     PVC,
     Obj,
     annotations_of,
@@ -39,6 +40,7 @@ from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
 
 _LOOK_EVERY_S = 3.0
+_BY_THE_CLOCK_S = 60.0  # with nothing changed, only a rule with a date makes a difference
 _TIMEOUT_MS = 20_000
 
 log = structlog.get_logger(__name__)
@@ -128,19 +130,25 @@ class DiskCare:
         self._cache = cache
         self._workloads = workloads
         self._looked_at = float("-inf")
+        self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
 
     def advance(self) -> None:
-        """Every few seconds: see to finalizers, and to the nodes that resources cannot be on."""
+        """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
         cache, now = self._cache, self._parts.clock()
         if cache is None or self._cluster.configuration is None or now - self._looked_at < _LOOK_EVERY_S:
             return
         self._looked_at = now
         cib = self._cluster.cib()
-        self._workloads.look(lenders(cib).values())
+        sources = lenders(cib).values()
+        self._workloads.look(sources)
+        lent = (self._workloads.known(), self._workloads.have_read(sources))
+        situation = (cib, cache.changes(NODE, POD, PV, PVC), lent, now // _BY_THE_CLOCK_S)
+        if situation == self._settled:
+            return
         self._look_at_bars(cib, cache)
-        self._look_at_finalizers(cib, cache)
+        ordered = self._look_at_finalizers(cib, cache)
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
             self._seen_shared = shared
@@ -150,6 +158,7 @@ class DiskCare:
                 self._told.add(finding.text)
                 if not self._parts.recorder.has_warned(finding.text):
                     self._parts.recorder.emit(finding.code, finding.text, level="warning")
+        self._settled = None if ordered else situation
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
@@ -163,7 +172,8 @@ class DiskCare:
                 "what nodes can have has changed (labels, node affinity of templates or volumes)"
             )
 
-    def _look_at_finalizers(self, cib: Cib, cache: Cache) -> None:
+    def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
+        """Whether anything was ordered: it may fail, and has to be ordered again then."""
         known = self._workloads.known()
         agents = self._cluster.agents
         kept, freed = kept_claims(cib, known, agents), freed_claims(cib, known, agents)
@@ -175,12 +185,13 @@ class DiskCare:
             if labels_of(pod).get(LABEL_CLUSTER) == self._parts.cluster_name and not has_ended(pod)
             for claim in claims_of(pod)
         }
-        for task, (namespace, name) in finalizer_orders(
-            cache.list(PVC), kept, used, self._parts.cluster_name, freed, all_known=all_known
-        ):
+        cluster = self._parts.cluster_name
+        orders = list(finalizer_orders(cache.list(PVC), kept, used, cluster, freed, all_known=all_known))
+        for task, (namespace, name) in orders:
             log.info("claim_finalizer", task=task, claim=f"{namespace}/{name}")
             params = {"namespace": namespace, "claim": name}
             lane = f"{namespace}/{name}"
             me = self._parts.settings.node
             op = Op(lane, keeper, task, me, timeout_ms=_TIMEOUT_MS, params=params, key=PARK)
             self._parts.executor.run(op)
+        return bool(orders)

@@ -59,8 +59,9 @@ log = structlog.get_logger(__name__)
 
 STATUS = "status"
 _AT_MOST_EVERY_S = 0.3
-_AT_LEAST_EVERY_S = 3.0
+_AGAIN_S = 3.0  # without news; a document that takes long to make waits longer, until the heartbeat at most
 _SHARE = 0.05  # of the loop's time at most: while many databases fail over, it has better things to do
+_SHARE_WITHOUT_NEWS = 0.002
 _HEARTBEAT_S = 10.0  # six writes a minute; cib.status says how old a document may be
 _MAX_TEXT = 2000  # characters of one text
 _MAX_BYTES = 1_000_000  # etcd takes 1.5 MB in one request
@@ -123,14 +124,14 @@ class Reporter:
         self._outlook.advance()
         self._news = self._news or news
         since = self._clock() - self._at
+        is_fresh = self._clock() - self._published_at < _HEARTBEAT_S
         is_due = self._news and since >= max(_AT_MOST_EVERY_S, self._took_s / _SHARE)
-        if not is_due and since < _AT_LEAST_EVERY_S:
+        if not is_due and since < max(_AGAIN_S, self._took_s / _SHARE_WITHOUT_NEWS if is_fresh else 0.0):
             return
         self._at, self._news = self._clock(), False
         began = time.thread_time()
         document = self.document()
         self._took_s = time.thread_time() - began
-        is_fresh = self._clock() - self._published_at < _HEARTBEAT_S
         if is_fresh and replace(document, updated_at=self._published_text()) == self._published:
             return
         try:

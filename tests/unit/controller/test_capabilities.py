@@ -54,6 +54,9 @@ class PlainAgent(ArrayAgent):
 class Claims:
     """A cache that has one claim."""
 
+    def changes(self, *_kinds: object) -> int:
+        return 0
+
     def get(self, *_: object) -> None:
         return None
 

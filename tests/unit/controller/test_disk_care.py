@@ -40,6 +40,10 @@ class Objects:
         spec = {"csi": csi, "persistentVolumeReclaimPolicy": "Delete"}
         self.volume: dict[str, Any] = {"metadata": {"name": "pv-1"}, "spec": spec}
         self.zones = {"n1": "a", "n2": "a", "n3": "b"}
+        self.changed = self.listed = 0
+
+    def changes(self, *_kinds: object) -> int:
+        return self.changed
 
     def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
         if kind is NODE:
@@ -48,6 +52,7 @@ class Objects:
         return found.get((kind, namespace, name))  # type: ignore[call-overload,no-any-return]
 
     def list(self, kind: object, namespace: object = None, labels: object = None) -> list[Any]:
+        self.listed += 1
         return {PVC: [self.claim], PV: [self.volume]}.get(kind, [])  # type: ignore[call-overload,no-any-return]
 
 
@@ -174,3 +179,24 @@ def test_a_second_user_of_a_disk_is_not_started_and_comes_up_when_the_first_is_g
     world.executor.in_flight.clear()
     world.settle()
     assert (len(world.where("db")), len(world.where("dump"))) == (1, 1)
+
+
+def test_it_looks_again_when_something_has_changed_or_is_left_to_do_and_each_minute() -> None:
+    objects = Objects()
+    world = settled(objects)
+    care = care_of(world, objects)
+    world.time = (world.time // 60 + 1) * 60
+
+    def looks(after_s: float = 4) -> bool:
+        before = objects.listed
+        world.time += after_s
+        care.advance()
+        return objects.listed > before
+
+    assert [looks(), looks()] == [True, True], "the finalizer is still missing"
+    objects.claim["metadata"]["finalizers"] = ["hamgr.io/in-use"]
+    assert [looks(), looks()] == [True, False]
+    objects.changed += 1
+    assert [looks(), looks()] == [True, False]
+    world.leader.configure(cluster_file(FILE.replace("score: 50", "score: 60")))
+    assert [looks(), looks(), looks(60)] == [True, False, True]

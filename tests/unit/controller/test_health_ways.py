@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
+from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
@@ -552,3 +553,17 @@ def test_a_group_that_was_taken_out_of_the_file_is_told_of_until_its_disk_is_sto
         world.end(world.ops("stop", name)[0])
     world.settle()
     assert desk.look().findings == ()
+
+
+@pytest.mark.parametrize(("took_s", "made_at"), [(0.001, [1, 4, 7, 10, 13, 16, 19, 22]), (0.05, [1, 11, 21])])
+def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
+    took_s: float, made_at: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    desk, made = Desk(running()), []
+    monkeypatch.setattr("hamgr.controller.status.report.time", SimpleNamespace(thread_time=count(0, took_s).__next__))
+    document = desk.reporter.document
+    monkeypatch.setattr(desk.reporter, "document", lambda: made.append(int(desk.world.time) - 1000) or document())
+    for second in range(1, 23):
+        desk.world.time = 1000.0 + second
+        desk.reporter.publish(news=False)
+    assert made == made_at
