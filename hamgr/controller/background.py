@@ -50,7 +50,7 @@ class Background:
         self.inquiries = ThreadPoolExecutor(2, thread_name_prefix="inquiry")
         self.kube_events = KubeEvents(self.kube, deps.cache, cluster, leadership.node, claims)
         self._token = 0 if leadership.token is None else leadership.token.revision
-        self._status_map = StatusMap(self.kube, settings.namespace, cluster, deps.store)
+        self._status_map = StatusMap(self.kube, settings.namespace, cluster, deps.store, lambda: leadership.last_write)
         self._lease = LeaderLease(self.kube, settings.namespace, cluster, leadership.node, self._token, deps.now)
         self._source: ConfigMapSource | None = None
         if settings.config_map and self.kube is not None:

@@ -23,13 +23,15 @@ from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.machine import switches_off
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import LABEL_CLUSTER, POD, Kind, Obj
+from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Kind, Obj
 from hamgr.store.errors import Deposed, StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import HOSTS, MEMBERS, members_of
 from hamgr.store.watch import Watch
 
 _TICK_S = 0.2
+_CALM_TICK_S = 1.0  # while all is well, and has been: whatever ends that wakes the loop
+_CALM_S = 10.0
 _CAMPAIGN_S = 0.5  # between two campaigns while nobody leads
 _GLANCE_S = 3.0  # between two looks at the leader key while somebody does: its end is told by a watch
 _BATCH = 200
@@ -49,7 +51,7 @@ class Controller:
         self._leadership = Leadership(
             deps.store, settings.node, clock=deps.clock, on_refused=lambda: deps.on_refused("etcd")
         )
-        self._events: queue.SimpleQueue[tuple[int, Event]] = queue.SimpleQueue()
+        self._events: queue.SimpleQueue[tuple[int, Event | None]] = queue.SimpleQueue()
         self._epoch = 0  # events of an earlier session are dropped
         self._session: LeaderSession | None = None
         self._campaigned_at = float("-inf")
@@ -63,7 +65,7 @@ class Controller:
         self._away_for_all_at = float("-inf")  # when nobody saw the API server, last
         specs = deps.registry.specs().values()
         self._heeded = {kind.name for kind in (POD, *AWAITED)}.union(*(spec.capabilities.watches for spec in specs))
-        self._whole_since = self._looked_at = deps.clock()
+        self._whole_since = self._looked_at = self._stirred_at = deps.clock()
 
     @property
     def leadership(self) -> Leadership:
@@ -97,6 +99,12 @@ class Controller:
         """A listener for the Kubernetes cache."""
         if kind.name in self._heeded:
             self._post(self._epoch, KubeChanged(kind, change, obj, old))
+        elif kind is NODE:
+            self.wake()
+
+    def wake(self) -> None:
+        """Have a round made now. From any thread, and from a signal's handler."""
+        self._events.put((0, None))
 
     # --- a round -----------------------------------------------------------------------------------------------------
 
@@ -139,16 +147,32 @@ class Controller:
         """Wait a moment for an event, then take all that are there (bounded, so that renewal is never starved)."""
         taken: list[Event] = []
         try:
-            epoch, event = self._events.get(timeout=_TICK_S)
+            epoch, event = self._events.get(timeout=self._tick_s())
             while True:
-                if epoch in (0, self._epoch):
+                if event is not None and epoch in (0, self._epoch):
                     taken.append(event)
                 if len(taken) >= _BATCH:
                     break
                 epoch, event = self._events.get_nowait()
         except queue.Empty:
             pass
+        if taken:
+            self._stirred_at = self._deps.clock()
         return taken
+
+    def _tick_s(self) -> float:
+        """After how long there is a round without an event."""
+        session = self._session
+        if self._blind() or not (session is None or session.calm):
+            self._stirred_at = self._deps.clock()
+        if self._deps.clock() < self._stirred_at + _CALM_S:
+            return _TICK_S
+        # `_watch_our_own_eyes` must not take the pause for an interruption, nor miss one during it.
+        break_s = self._settings.settle_s / 2
+        tick_s = max(_TICK_S, min(_CALM_TICK_S, break_s / 2, break_s - self._deps.store.staleness_s()))
+        if session is not None and (due_s := self._leadership.renews_in_s()) < tick_s:
+            return due_s if due_s > 0 else _TICK_S
+        return tick_s
 
     def _post(self, epoch: int, event: Event) -> None:
         self._events.put((epoch, event))
@@ -260,6 +284,7 @@ class Controller:
     def _step_down(self, *, hand_over: bool = False) -> None:
         session, self._session = self._session, None
         self._epoch += 1
+        self._stirred_at = self._deps.clock()
         if session is None:
             return
         self._deps.on_leading(None)

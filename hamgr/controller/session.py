@@ -51,7 +51,7 @@ from hamgr.store.values import Change, Snapshot
 from hamgr.store.watch import Watch
 
 _CLOSE_S = 2.0
-_AUDIT_S = 1.0
+_AUDIT_S = 0.9  # each second, also where rounds are hardly more than that apart
 _AUDIT_AT_MOST_EVERY_S = 0.2
 
 log = structlog.get_logger(__name__)
@@ -175,6 +175,12 @@ class LeaderSession:
     def idle(self) -> bool:
         """Nothing is under way, and nothing has to be decided."""
         return self._background.stamping.done and self._parts.transitions.idle and not self.fences_under_way
+
+    @property
+    def calm(self) -> bool:
+        """Idle, no start waits, and all other nodes are heard: nothing that is urgent is found by the clock alone."""
+        others = (node for node in self._parts.cluster.nodes if node != self._leadership.node)
+        return self.idle and not self._leader.waiting.rules() and all(map(self._parts.observations.is_heard, others))
 
     def advance(self, events: Iterable[Event]) -> None:
         """One round: take these events, then decide and act. Raises StoreError.

@@ -8,7 +8,7 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NoReturn
 
@@ -121,10 +121,17 @@ def _run(path: Path, settings: Settings) -> int:
     notifier = Notifier()
     stop = threading.Event()
     reload = _Reload(path, settings, notifier)
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda _number, _frame: stop.set())
-    signal.signal(signal.SIGHUP, lambda _number, _frame: reload.ask())
+    wakes: list[Callable[[], None]] = []  # the control loop, once there is one
+
+    def on_signal(number: int, _frame: object) -> None:
+        (reload.ask if number == signal.SIGHUP else stop.set)()
+        for wake in wakes:
+            wake()
+
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(number, on_signal)
     daemon = build(settings, path.parent, notifier, reload.carry_out_if_asked)
+    wakes.append(daemon.controller.wake)
     try:
         log.info("started", version=__version__, cluster=settings.cluster, node=settings.node, pid=os.getpid())
         gc.freeze()  # modules live for ever: each full collection would hold up the loop to look through them

@@ -72,6 +72,7 @@ if TYPE_CHECKING:
 READY_TIMEOUT_S = 5.0
 SYNC_TIMEOUT_S = 10.0
 ALERTS_PATIENCE_S = 3.0  # for what is still to be told when hamgrd ends
+_SPARING_FROM_S = 10.0  # of `times.api-stale`: with less, a member that probes seldom would soon count as blind
 
 log = structlog.get_logger(__name__)
 
@@ -166,12 +167,15 @@ def _build(
         host.start()
         undo.append(host.stop)
 
+    def on_suspect(node: str) -> None:
+        if sight is not None:
+            sight.ask_kubelet(node)
+        controller.wake()
+
     heartbeats = None
     if sockets is not None:
-        ask_kubelet = (lambda _node: None) if sight is None else sight.ask_kubelet
-        heartbeats = Heartbeats(store, info, sockets, seconds(settings.heartbeats.silence), ask_kubelet)
+        heartbeats = Heartbeats(store, info, sockets, seconds(settings.heartbeats.silence), on_suspect)
         undo.append(heartbeats.stop)
-        heartbeats.start()
 
     rounds = _Rounds()
 
@@ -184,6 +188,8 @@ def _build(
     alerts = AlertSender(settings.cluster, settings.node, alert_directories(settings))
     undo.append(lambda: alerts.close(ALERTS_PATIENCE_S))
     controller = _controller(settings, store, registry, sight, notice, alerts, measures, notifier, alive)
+    if heartbeats is not None:
+        heartbeats.start()
     if sight is not None:
         undo.append(sight.cache.subscribe(controller.kube_changed))
     signs = Signs(rounds.age_s, member.left_s, store.staleness_s)
@@ -306,6 +312,8 @@ def _controller(
     def on_leading(token: Token | None) -> None:
         leads = "following" if token is None else f"leading with token {token.revision}"
         notifier.status(f"cluster {settings.cluster}, node {settings.node}: {leads}")
+        if sight is not None:
+            sight.cache.sparing = token is None and seconds(settings.times.api_stale) >= _SPARING_FROM_S
 
     on_leading(None)
     deps = ControllerDeps(

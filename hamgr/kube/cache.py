@@ -96,6 +96,8 @@ class Cache:
         self._kube = kube
         self._clock = clock
         self._probe_s = probe_s
+        self.sparing = False
+        """Nothing is decided by the cache for now: a server that answers is probed half as often."""
         self._changed = threading.Condition()
         self._stopping = threading.Event()
         self._listeners: list[OnChange] = [on_change] if on_change else []
@@ -257,14 +259,18 @@ class Cache:
 
     def _probe(self) -> None:
         """Ask the server for a sign of life; its answer vouches for every stream that was open when we asked."""
-        while not self._stopping.wait(self._probe_s):
+        pause_s = self._probe_s
+        while not self._stopping.wait(pause_s):
             asked_at = self._clock()
+            spared_s = self._probe_s if self.sparing else 0.0
             streaming = [reflector for reflector in self._reflectors.values() if reflector.streaming]
             try:
                 self._kube.ready(timeout_s=max(self._probe_s, 1.0) * 2)
             except KubeError as error:
                 log.debug("api_server_probe_failed", reason=error.reason, message=error.message)
+                pause_s = 0.0 if pause_s > self._probe_s else self._probe_s  # what was spared is made up for
                 continue
+            pause_s = self._probe_s + spared_s
             for reflector in streaming:
                 reflector.vouch(asked_at)
 

@@ -96,6 +96,11 @@ class Leadership:
         """Monotonic time until which we may act as the leader."""
         return self._sent + self._ttl_s - self._margin_s
 
+    @property
+    def last_write(self) -> int:
+        """The revision of our last guarded write that is known to have happened."""
+        return self._last_write
+
     def valid(self) -> bool:
         """Whether we may act as the leader now."""
         return self._token is not None and self._clock() < self.deadline
@@ -103,6 +108,10 @@ class Leadership:
     def left_s(self) -> float:
         """Seconds for which we may act as the leader if nothing is renewed; 0 or less: we may not."""
         return self.deadline - self._clock() if self._token is not None else 0.0
+
+    def renews_in_s(self) -> float:
+        """Seconds until `renew` talks to etcd again; 0 or less: it is due."""
+        return self._sent + self._ttl_s / RENEWALS_PER_TTL - self._clock()
 
     def confirmed(self) -> bool:
         """Whether etcd itself says now that we lead: a linearizable read, for whoever is about to change something that
@@ -184,7 +193,7 @@ class Leadership:
         token = self._token
         if token is None:
             return False
-        if self._clock() < self._sent + self._ttl_s / RENEWALS_PER_TTL:
+        if self.renews_in_s() > 0:
             return self.valid()
         remaining = self.deadline - self._clock()
         if remaining <= 0:

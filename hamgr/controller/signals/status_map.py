@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 import structlog
 
@@ -13,7 +13,6 @@ from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, LABEL_CLUSTER
 from hamgr.store.errors import StoreError
-from hamgr.store.leadership import WRITES
 from hamgr.store.store import Store
 from hamgr.store.values import Entry
 
@@ -25,15 +24,18 @@ log = structlog.get_logger(__name__)
 class StatusMap:
     """Keeps it up to date for as long as a session lasts, in a thread of its own."""
 
-    def __init__(self, kube: Kube | None, namespace: str, cluster: str, store: Store) -> None:
-        """kube: None: there is no Kubernetes."""
+    def __init__(
+        self, kube: Kube | None, namespace: str, cluster: str, store: Store, last_write: Callable[[], int]
+    ) -> None:
+        """kube: None: there is no Kubernetes. last_write: as `Leadership.last_write`."""
         self._kube = kube
         self._namespace, self._cluster = namespace, cluster
         self._store = store
+        self._last_write = last_write
         self._closed = threading.Event()
         self._written: Mapping[str, object] = {}
         self._entries: Mapping[str, Entry] = {}
-        self._last_write: Entry | None = None  # of the leader, before these were read
+        self._read_after: int | None = None  # which write of the leader these were read
         self._complained = False
 
     def begin(self) -> None:
@@ -57,11 +59,11 @@ class StatusMap:
                 log.exception("status_not_published")
 
     def _write(self, kube: Kube) -> None:
-        last_write = self._store.get(WRITES)  # one small key, where all events are a megabyte
-        if last_write is None or last_write != self._last_write:
+        last_write = self._last_write()
+        if last_write != self._read_after:  # all events are a megabyte
             found = self._store.read_each(PREFIXES, known=self._entries)
             self._entries = {key: entry for snapshot in found.values() for key, entry in snapshot.entries.items()}
-            self._last_write = last_write
+            self._read_after = last_write
         values = {key: entry.value for key, entry in self._entries.items() if not entry.malformed}
         if values == self._written or "status" not in values:
             return

@@ -92,7 +92,7 @@ def test_a_desk_without_etcd_reads_the_status_that_is_published(world: World) ->
         status = StatusDoc("shop", leader=leader).to_value()
         secret = {"config": {"text": "password: x"}, "state/nodes/n1": {}}
         records = PublishedStore("shop", {"status": status, "leader": {"node": leader}, **secret})
-        kept = StatusMap(world.kube, "hamgr-system", "shop", records)
+        kept = StatusMap(world.kube, "hamgr-system", "shop", records, lambda: 1)
         kept.begin()
         wait_until(lambda leader=leader: _published(config).get("leader") == {"node": leader})
         kept.close()

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from fixtures.etcd import EtcdServer
+from fixtures.leader_world import ModelFencer
 from fixtures.waiting import wait_until
 
 from hamgr.controller.deps import ControllerDeps
@@ -17,6 +18,7 @@ from hamgr.controller.loop import Controller
 from hamgr.controller.settings import ControllerSettings
 from hamgr.executor.executor import ExecutorDeps
 from hamgr.executor.registry import Registry
+from hamgr.kube.objects import NODE
 from hamgr.store import Store, StoreConfig, read_events
 
 pytestmark = pytest.mark.etcd
@@ -229,3 +231,65 @@ def test_however_much_there_is_to_do_in_a_round_the_leadership_is_renewed(
     assert taken[-1] - taken[0] > 5
     assert running.controller.leadership.token == token
     assert running.leads
+
+
+def test_a_member_makes_few_rounds_while_nothing_happens(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    now, stale_s = [100.0], [0.0]
+    monkeypatch.setattr(store, "staleness_s", lambda: stale_s[0])
+    deps = ControllerDeps(store, Registry(), ExecutorDeps(), lambda *_: None, clock=lambda: now[0])  # type: ignore[arg-type,return-value]
+    controller = Controller(ControllerSettings("n1", settle_s=4.0), deps)
+    touchy = Controller(ControllerSettings("n1", settle_s=2.0), deps)
+    assert controller._tick_s() == 0.2
+    now[0] += 11
+    assert controller._tick_s() == 1.0
+    assert touchy._tick_s() == 0.5, "a whole second would count as a standstill"
+    stale_s[0] = 1.5
+    assert controller._tick_s() == 0.5, "it looks when etcd's silence becomes an interruption"
+    stale_s[0] = 0.0
+    controller._post(0, Vacancy())
+    controller._take_events()
+    assert controller._tick_s() == 0.2
+
+
+class Ears:
+    """What the members hear of each other: all of them, or none."""
+
+    hearing = True
+
+    def hears(self, _node: str) -> bool:
+        return self.hearing
+
+    def suspects(self, _node: str) -> bool:
+        return False
+
+
+def test_a_leader_makes_a_round_for_each_renewal_alone_until_a_node_is_not_heard(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr.controller.loop._CALM_S", 0.1)
+    ticks: list[float] = []
+    tick_s = Controller._tick_s
+    monkeypatch.setattr(Controller, "_tick_s", lambda self: ticks.append(tick_s(self)) or ticks[-1])  # type: ignore[func-returns-value]
+    members = {f"members/{node}": {"node": node, "boot_id": "b"} for node in ("n1", "n2")}
+    store.transact(puts={**members, "config": {"text": "{cluster: review, nodes: [n1, n2]}"}})
+    ears = Ears()
+    running = run(notice=ears, fencer=lambda *_: ModelFencer(lambda _record: None))
+    wait_until(lambda: running.leads and min(ticks[-3:]) > 0.5, 30)
+    assert max(ticks[-2:]) < 1.0, "the renewal is not put off"
+    ears.hearing = False
+    running.let_pass(5)
+    assert ticks[-3:] == [0.2] * 3
+
+
+def test_a_loop_that_waits_can_be_woken(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    running = run()
+    wait_until(lambda: running.leads)
+    waits: list[int] = []
+    with monkeypatch.context() as patch:
+        patch.setattr(Controller, "_tick_s", lambda _self: waits.append(1) or 60.0)  # type: ignore[func-returns-value]
+        wait_until(lambda: waits)
+        for wake in (running.controller.wake, lambda: running.controller.kube_changed(NODE, "MODIFIED", {}, None)):
+            waits.clear()
+            wake()
+            wait_until(lambda: waits)
+    running.controller.wake()

@@ -13,6 +13,7 @@ from fixtures.waiting import wait_until
 from hamgr_sandbox.apiserver.threaded import in_thread
 
 from hamgr.kube.cache import Cache, Departure
+from hamgr.kube.errors import Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LEASE, NODE, POD, Kind, is_terminating, name_of, uid_of
 
@@ -249,3 +250,20 @@ def test_pods_are_found_by_their_resource_whatever_becomes_of_them(
     assert cache.revisions(POD, "db") != before
     kube.delete(f"{PODS}/a", uid=uid_of(first), grace=0)
     wait_until(lambda: of("db") == ["b"])
+
+
+def test_a_sparing_cache_probes_half_as_often_and_makes_up_for_it_when_a_probe_fails(
+    kube: Kube, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answers, pauses = [True, True, False, False, True], []
+
+    def ready(timeout_s: float) -> None:
+        if not answers.pop(0):
+            raise Unavailable(503, "ServiceUnavailable", "not now")
+
+    cache = Cache(kube, kinds=())
+    cache.sparing = True
+    monkeypatch.setattr(kube, "ready", ready)
+    monkeypatch.setattr(cache.stopping, "wait", lambda pause_s: pauses.append(pause_s) or not answers)
+    cache._probe()
+    assert pauses == [1.0, 2.0, 2.0, 0.0, 1.0, 2.0]
