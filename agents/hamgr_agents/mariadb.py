@@ -17,7 +17,6 @@ from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.metadata import Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of
 from hamgr.kube.pods import address_of, grace_of
@@ -150,9 +149,9 @@ class MariaDbAgent(PodAgent):
 
     def grace_s(self, ctx: ActionContext, pod: Obj) -> int:
         """Short for a server whose disk is full, or was a moment ago: it looks for space once a minute, and does not
-        end before; and for one that does not answer: it has nobody to part from. All recover as after a crash."""
-        sick = sick_disk(ctx, pod)
-        in_vain = sick is not None and sick.rc is Ocf.DEGRADED
+        end before; for one whose disk takes no writes: it has nothing to save; and for one that does not answer: it has
+        nobody to part from. All recover as after a crash."""
+        in_vain = sick_disk(ctx, pod) is not None
         if not in_vain and address_of(pod) and not is_terminating(pod):  # one that ends in good order is silent, too
             in_vain = self._is_stuck(ctx, pod)
         return min(grace_of(pod), _IN_VAIN_S) if in_vain else grace_of(pod)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 import pytest
+from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.monitoring import Answer, Patience
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -145,6 +146,16 @@ def test_a_disk_that_takes_no_writes_is_given_up_whatever_the_container_does(wor
         result = world.judge(found)
         assert result.rc is Ocf.ERR_GENERIC
         assert "pv-1, the disk of claim data, takes no writes any more" in result.reason
+
+
+@pytest.mark.parametrize("view", [DiskView(GIB, GIB, read_only=True), DiskView(GIB, 0, full=True)])
+def test_a_server_that_cannot_write_is_not_given_its_whole_grace(world: World, view: DiskView) -> None:
+    """One on a read-only disk answered, and did not end: all of its set waited for a minute."""
+    found = pod()
+    found["spec"]["terminationGracePeriodSeconds"] = 60
+    assert MariaDbAgent().grace_s(world.context(), found) == 60
+    world.host = HostView(disks={"pv-1": view})
+    assert MariaDbAgent().grace_s(world.context(), found) == 10
 
 
 def test_of_a_hung_disk_the_stop_is_told(world: World) -> None:
