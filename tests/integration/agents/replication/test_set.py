@@ -637,7 +637,10 @@ def test_a_replica_with_transactions_of_its_own_keeps_no_other_from_being_promot
 def test_a_server_with_data_and_logs_of_its_own_becomes_the_first_master(databases: Databases) -> None:
     """It was waited for until it would have received from somebody else what it had written itself."""
     made = ReplicatedSet(databases(2))
-    made.databases[0].sql("SET GLOBAL read_only = 0", "INSERT INTO app.t VALUES (1, 0)", "SET GLOBAL read_only = 1")
+    first = made.databases[0]
+    first.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "INSERT INTO app.t VALUES (1, 0)")  # before hamgr ran it
+    first.kill()
+    first.start()
     made.promote(0)
     made.settle()
     assert made.databases[1].ids() == {1}
