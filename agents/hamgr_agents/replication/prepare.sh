@@ -11,9 +11,9 @@ saved=$data/hamgr-saved
 incoming=$data/hamgr-incoming
 run=$(mktemp -d)
 child=
-tellers=
+helpers=
 # shellcheck disable=SC2086
-trap '[ -z "$tellers" ] || kill $tellers 2>/dev/null || :' EXIT
+trap '[ -z "$helpers" ] || kill $helpers 2>/dev/null || :' EXIT
 trap '[ -z "$child" ] || kill "$child"; exit 143' TERM INT
 
 say() { printf 'hamgr: %s\n' "$*" >&2; }
@@ -135,10 +135,10 @@ tell_progress() { # to whoever connects: the phase, and how many MiB there are
         [ ! -e "$run/log" ] || phase=preparing
         echo "$phase $(du -sm "$incoming" | cut -f1)" >"$run/progress.new" && mv "$run/progress.new" "$run/progress"
     done >/dev/null 2>&1 &
-    tellers=$!
+    helpers=$!
     case $HAMGR_HOST in *:*) family=-6 ;; *) family=-4 ;; esac
     socat $family -U "TCP-LISTEN:$HAMGR_LISTEN,reuseaddr,fork,max-children=2" "OPEN:$run/progress" >/dev/null 2>&1 &
-    tellers="$tellers $!"
+    helpers="$helpers $!"
 }
 
 positions() { # the statements that give a copy its place in the replication
@@ -154,6 +154,9 @@ positions() { # the statements that give a copy its place in the replication
 seed() {
     if [ ! -e "$incoming/hamgr-complete" ]; then
         tell_progress
+        # Little by little: all of it at once would hold up the commits of whoever has a disk on the same storage.
+        while sleep 0.05; do sync -f "$data"; done >/dev/null 2>&1 &
+        helpers="$helpers $!"
         for donor in $HAMGR_DONORS none; do
             [ "$donor" != none ] || {
                 say "nobody gives a copy of the data (asked: ${HAMGR_DONORS:-nobody})"
