@@ -24,7 +24,7 @@ from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 
 _ASK_EVERY_S = 0.5
-_FIRST_ANSWER_S = 1.0  # as `WITNESS` promises; a process's first question is its slowest
+_FIRST_ANSWER_S = 1.0  # as `WITNESS` promises
 _COUNTS_S = 1.5  # from when it was asked for: three questions
 _TIMEOUT_MS = 2000
 
@@ -58,7 +58,10 @@ class Witnesses:
                 witness.received_at = witness.asked_at if witness.answer.result().rc is Ocf.OK else -inf
                 witness.answer, witness.awaited_until = None, -inf
             if witness.answer is None and now - witness.asked_at >= _ASK_EVERY_S:
-                witness.answer, witness.asked_at = self._parts.executor.look(self._question(replicas[key])), now
+                question = self._question(replicas[key])
+                if witness.asked_at == -inf and UNWATCHED in question.meta:  # a process's first one is its slowest
+                    witness.awaited_until = now + _TIMEOUT_MS / 1000
+                witness.answer, witness.asked_at = self._parts.executor.look(question), now
 
     def speak_for(self, node: str) -> bool:
         """Whether a node that is lost by all other evidence is given more time. That is told once."""

@@ -825,10 +825,10 @@ def test_a_new_leader_hears_the_witnesses_before_it_fences(witnessed: World) -> 
 
 @pytest.mark.parametrize(
     ("answers", "fenced_after_s"),
-    [((Ocf.NOT_RUNNING, Ocf.ERR_GENERIC), 0.3), ((Ocf.NOT_RUNNING,), 1.0), ((), 1.0), ((Ocf.OK,), 1.5)],
+    [((Ocf.NOT_RUNNING, Ocf.ERR_GENERIC), 0.3), ((Ocf.NOT_RUNNING,), 2.0), ((), 2.0), ((Ocf.OK,), 2.0)],
     ids=["all say no", "one is silent", "all are silent", "one says yes, and then no more"],
 )
-def test_a_new_leader_waits_for_the_first_answers_a_second_at_most(
+def test_a_new_leader_waits_for_the_first_answers_two_seconds_at_most(
     witnessed: World, monkeypatch: pytest.MonkeyPatch, answers: tuple[Ocf, ...], fenced_after_s: float
 ) -> None:
     asked, began = lose_the_leader_with(witnessed, master_of(witnessed).node, monkeypatch), witnessed.time
