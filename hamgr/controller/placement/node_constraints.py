@@ -21,7 +21,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.tree import is_unique, primitives, tree
+from hamgr.controller.tree import is_unique, primitives, tree, values_of
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
@@ -152,7 +152,7 @@ def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
 
 def _pod_sources(primitive: Primitive) -> dict[str, str]:
     """The parameters that its pod is made from; empty: it makes none."""
-    params = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
+    params = values_of(primitive)
     return {name: params[name] for name in ("template", "template_from", "image") if params.get(name)}
 
 

@@ -13,7 +13,7 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.pods.audit import Finding, Known, Rule, audit
-from hamgr.controller.tree import Configured
+from hamgr.controller.tree import Configured, values_of
 from hamgr.fencer.reasons import reason
 
 _AGAIN_S = 60.0  # before the same is tried again of a pod that is still there
@@ -91,7 +91,7 @@ class Auditor:
         if self._homes_of[0] is not configured:
             homes = {}
             for primitive in configured.primitives.values():
-                values = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
+                values = values_of(primitive)
                 homes[primitive.id] = frozenset({values.get("namespace") or "default"})
             self._homes_of = (configured, homes)
         return self._homes_of[1]

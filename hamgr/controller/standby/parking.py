@@ -28,6 +28,7 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.tree import values_of
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.cache import Cache
@@ -246,7 +247,7 @@ class Parking:
             agent = self._agents.get(primitive.agent.type)
         except UnknownAgent:
             return False
-        values = agent.metadata.with_defaults(_plain_params(primitive))
+        values = agent.metadata.with_defaults(values_of(primitive))
         return "park" in agent.other_actions() and values.get("park") == "true"
 
     def _look_after(self, primitive: Primitive, cache: Cache) -> None:
@@ -270,7 +271,7 @@ class Parking:
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
         (self._doubled.add if len(stay) > 1 else self._doubled.discard)(primitive.id)
         for node in parked - stay:
-            self._order("unpark", node, primitive.id, primitive.agent, _plain_params(primitive))
+            self._order("unpark", node, primitive.id, primitive.agent, values_of(primitive))
         if wanted is not None and able and wanted.node not in parked:
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
 
@@ -312,8 +313,3 @@ class Parking:
         log.info("parking", task=task, resource=resource, node=node)
         op = Op(base_of(resource), agent.type, task, node, resource, timeout_ms=_TIMEOUT_MS, params=params, key=PARK)
         self._executor.run(op)
-
-
-def _plain_params(primitive: Primitive) -> dict[str, str]:
-    """The parameters without regard to rules: enough to find a pod by."""
-    return dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)

@@ -16,7 +16,7 @@ from hamgr.cib import history
 from hamgr.cib.digest import digest, restart_digest
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.model import Agent, Cib, NodeState, NvSet, Primitive, ResourceHistory, Started
-from hamgr.controller.tree import Configured
+from hamgr.controller.tree import Configured, values_of
 from hamgr.executor.agent import Agent as Runner
 from hamgr.executor.agent import without_passwords
 from hamgr.executor.registry import UnknownAgent
@@ -99,7 +99,7 @@ def is_findable(configured: Configured, entry: ResourceHistory, agents: Agents) 
         return False
     if entry.started is None or any(nvset.rule is not None for nvset in primitive.params):
         return True
-    plain = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
+    plain = values_of(primitive)
     now = (primitive.agent, recorded_params(primitive.agent, plain, agents))
     return now == (entry.started.agent, dict(entry.started.params))
 
@@ -113,7 +113,7 @@ def completed(configured: Configured, state: NodeState, agents: Agents) -> NodeS
             continue
         if any(nvset.rule is not None for nvset in primitive.params) or primitive.agent != entry.agent:
             continue
-        plain = dict(pair for nvset in reversed(primitive.params) for pair in nvset.pairs)
+        plain = values_of(primitive)
         if any(op.op_digest not in ("", digest(plain)) for op in entry.ops if not op.interval_ms):
             continue
         action = GraphAction(
