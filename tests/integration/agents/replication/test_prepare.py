@@ -18,7 +18,7 @@ import hamgr_agents.replication
 import pymysql
 import pytest
 from fixtures.databases import Database, free_port, needs_mariadb
-from fixtures.replicated_set import ReplicatedSet, Writer
+from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
@@ -107,9 +107,7 @@ def written(made: ReplicatedSet, number: int, first: int = 0) -> Writer:
 
 
 def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anything_back(databases: Databases) -> None:
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     made.databases[0].sql("SET GLOBAL innodb_flush_log_at_timeout = 2700")  # or a second later nothing is taken back
     writer = written(made, 0)
     made.databases[1].sql("STOP SLAVE IO_THREAD")
@@ -151,9 +149,7 @@ def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anyth
 
 def test_a_replaced_master_that_cannot_take_its_tail_back_starts_as_it_is_and_is_kept_out(databases: Databases) -> None:
     """A transaction that nobody has received, and DDL behind it: the server refuses to start as a replica."""
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     old, new = made.databases
     new.sql("STOP SLAVE IO_THREAD")
     with ThreadPoolExecutor(2) as pool:
@@ -173,9 +169,7 @@ def test_a_replaced_master_that_cannot_take_its_tail_back_starts_as_it_is_and_is
 
 
 def test_an_empty_disk_gets_a_copy_and_replicates_from_there(databases: Databases) -> None:
-    made = ReplicatedSet(databases(3))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 3)
     written(made, 0)
     new = made.databases[2]
     new.kill()
@@ -234,9 +228,7 @@ def test_a_master_that_never_acknowledges_alone_gives_its_only_replica_a_copy(da
 
 
 def test_data_from_a_snapshot_stay_unless_a_copy_is_still_ordered(databases: Databases) -> None:
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     master, replica = made.databases
     replica.kill()
     shutil.rmtree(replica.data)
@@ -252,9 +244,7 @@ def test_data_from_a_snapshot_stay_unless_a_copy_is_still_ordered(databases: Dat
 
 
 def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(databases: Databases) -> None:
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     stray = made.databases[1]
     made.databases[0].sql("INSERT INTO app.t VALUES (5, 5)")
     wait_until(lambda: stray.ids() == {5})
@@ -303,9 +293,7 @@ def test_a_stranger_gets_no_copy(databases: Databases, host: str) -> None:
 
 def test_a_donor_goes_by_the_passwords_that_its_secrets_have_now(databases: Databases) -> None:
     """No copy could be made after a password was changed, and nothing is restarted while an instance waits for one."""
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     master, new = made.databases
     new.kill()
     with donor(master, key="former", account=("root", "former")) as address:
@@ -329,9 +317,7 @@ def spoiled(folder: Path, program: str, script: str) -> Iterator[None]:
 def test_a_copy_that_is_interrupted_or_not_whole_never_counts_and_is_made_again(
     databases: Databases, tmp_path: Path
 ) -> None:
-    made = ReplicatedSet(databases(2))
-    made.promote(0)
-    made.settle()
+    made = started(databases, 2)
     written(made, 0)
     new, port, go_on = made.databases[1], free_port(), tmp_path / "go-on"
     new.kill()

@@ -16,7 +16,7 @@ from typing import Any
 import pymysql
 import pytest
 from fixtures.databases import Database, free_port, needs_mariadb
-from fixtures.replicated_set import ReplicatedSet, Writer
+from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
@@ -30,13 +30,6 @@ from hamgr_agents.sql import Login, Session
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
-
-
-def started(databases: Databases, count: int) -> ReplicatedSet:
-    made = ReplicatedSet(databases(count))
-    assert made.promote(0).reason == "promoted db:0: it has all that was acknowledged"
-    made.settle()
-    return made
 
 
 def written(made: ReplicatedSet, number: int, rows: int = 200, first: int = 0) -> Writer:
