@@ -252,7 +252,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     except Unapplied as error:  # others may have all of that, and be promoted
         unapplied = error
     seen = look(session)
-    if seen.waits and seen.replication is not None and seen.replication.sql:  # somebody's START SLAVE after a start
+    if seen.applies_and_waits():
         apply_without_waiting(session)
     if number in record.armed and (seen.replication is None or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
@@ -278,9 +278,8 @@ def check_successor(group: Group, number: int) -> None:
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         why = f"it does not answer ({said(error)})"
     else:
-        behind_s = (seen.replication.behind_s if seen.replication else None) or 0.0
         lag_s = group.terms.lag_s
-        why = _why_not(seen) or (f"it is more than {lag_s:g} s behind (max_lag)" if behind_s > lag_s else "")
+        why = _why_not(seen) or (f"it is more than {lag_s:g} s behind (max_lag)" if seen.behind_s() > lag_s else "")
     if why:
         raise Refused(f"{group.names[group.me]} goes on as the master, {group.name(number)} cannot take over: {why}")
 

@@ -101,7 +101,7 @@ def tend_master(group: Group, since: Since) -> State:
             continue
         seen = group.look_at(group.me)
         replicas = _replicas(group, record, since)
-        master = Master(seen.waits, seen.written, seen.waits_s, bool(seen.waits_s) and _is_copied(group))
+        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen))
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None:
@@ -115,7 +115,10 @@ def tend_master(group: Group, since: Since) -> State:
     return State(why, alone=bool(why))
 
 
-def _is_copied(group: Group) -> bool:
+def _holds_up_a_copy(group: Group, seen: Seen) -> bool:
+    """Asked only of a master that never goes on alone: on a busy one some commit waits all the time."""
+    if group.terms.degrade or not seen.waits_s:
+        return False
     with group.session(group.me) as session:
         return copy_waits(session)
 
@@ -168,8 +171,7 @@ def _replica(group: Group, number: int) -> Replica:
         trouble = f"does not replicate: {now.trouble or now.io}"
     else:
         trouble = ""
-    behind_s = (now.behind_s if now else None) or 0.0
-    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=behind_s)
+    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=seen.behind_s())
 
 
 def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replica]) -> None:
@@ -240,7 +242,7 @@ def tend_replica(group: Group, since: Since) -> State:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
         return State("was the master, and takes no writes", "it takes no writes yet", fit=True)
-    if seen.waits and seen.replication is not None and seen.replication.sql:  # somebody's START SLAVE after a start
+    if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
     if record.master in group.lost:
@@ -368,7 +370,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         stale = idle_s > group.terms.lag_s
         broken = now.code == _NOT_SENT
         return State(told, told if stale or broken else "yes", fit=group.me in record.armed, broken=broken)
-    behind = now.behind_s or 0.0
+    behind = seen.behind_s()
     if behind > group.terms.lag_s:
         return State(f"{_rounded(behind)} s behind", f"it is {_rounded(behind)} s behind")
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)

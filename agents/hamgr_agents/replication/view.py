@@ -52,6 +52,14 @@ class Seen:
             return highest((self.written, self.applied))
         return highest((self.applied, self.replication.received))
 
+    def behind_s(self) -> float:
+        """How far it is behind with applying; 0 where it follows nobody, or cannot tell."""
+        return (self.replication.behind_s if self.replication else None) or 0.0
+
+    def applies_and_waits(self) -> bool:
+        """Whether what it applies waits for a replica of its own: somebody has said START SLAVE after its start."""
+        return self.waits and self.replication is not None and self.replication.sql
+
     def of_its_own(self) -> str:
         """What one that follows has written itself, for people; empty: nothing."""
         return "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written}"
