@@ -25,13 +25,13 @@ from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 
 _ASK_EVERY_S = 0.5
 _FIRST_ANSWER_S = 1.0  # as `WITNESS` promises
-_COUNTS_S = 1.5  # from when it was asked for: three questions
 _TIMEOUT_MS = 2000
+_COUNTS_S = _ASK_EVERY_S + _TIMEOUT_MS / 1000  # a yes stands until the next answer has come, or is overdue
 
 
 @dataclass(slots=True)
 class _Witness:
-    """One replica; times are monotonic seconds. received_at: when it was asked, if its last answer was yes.
+    """One replica; times are monotonic seconds. received_at: when its last answer came, if that was yes.
     awaited_until: for so long a verdict waits for its first answer, unless that has come."""
 
     awaited_until: float
@@ -55,7 +55,7 @@ class Witnesses:
         self._asked = {key: self._asked.get(key) or _Witness(now + _FIRST_ANSWER_S) for key in replicas}
         for key, witness in self._asked.items():
             if witness.answer is not None and witness.answer.done():
-                witness.received_at = witness.asked_at if witness.answer.result().rc is Ocf.OK else -inf
+                witness.received_at = now if witness.answer.result().rc is Ocf.OK else -inf
                 witness.answer, witness.awaited_until = None, -inf
             if witness.answer is None and now - witness.asked_at >= _ASK_EVERY_S:
                 question = self._question(replicas[key])

@@ -825,8 +825,8 @@ def test_a_new_leader_hears_the_witnesses_before_it_fences(witnessed: World) -> 
 
 @pytest.mark.parametrize(
     ("answers", "fenced_after_s"),
-    [((Ocf.NOT_RUNNING, Ocf.ERR_GENERIC), 0.3), ((Ocf.NOT_RUNNING,), 2.0), ((), 2.0), ((Ocf.OK,), 2.0)],
-    ids=["all say no", "one is silent", "all are silent", "one says yes, and then no more"],
+    [((Ocf.NOT_RUNNING, Ocf.ERR_GENERIC), 0.3), ((Ocf.NOT_RUNNING,), 2.0), ((), 2.0)],
+    ids=["all say no", "one is silent", "all are silent"],
 )
 def test_a_new_leader_waits_for_the_first_answers_two_seconds_at_most(
     witnessed: World, monkeypatch: pytest.MonkeyPatch, answers: tuple[Ocf, ...], fenced_after_s: float
@@ -839,6 +839,23 @@ def test_a_new_leader_waits_for_the_first_answers_two_seconds_at_most(
     while not witnessed.fences and witnessed.time < began + 10:
         witnessed.advance(1 / 16)
     assert witnessed.time - began == pytest.approx(fenced_after_s, abs=0.02)
+
+
+@pytest.mark.parametrize(("answers", "fenced_after_s"), [(9, 1.875 + 5), (1, 1.875 + 2.5)], ids=["each", "the first"])
+def test_a_yes_that_is_slow_in_coming_counts_until_the_next_answer_is_due(
+    witnessed: World, monkeypatch: pytest.MonkeyPatch, answers: int, fenced_after_s: float
+) -> None:
+    """On a busy machine, where false alarms are at home, answers are slow as well."""
+    asked, began = lose_the_leader_with(witnessed, master_of(witnessed).node, monkeypatch), witnessed.time
+    for tick in range(1, 160):
+        if tick % 30 == 0 and tick <= 30 * answers:
+            for op, future in asked:
+                if not future.done():
+                    future.set_result(OpResult(op, Ocf.OK, ExecStatus.DONE))
+        witnessed.advance(1 / 16)
+        if witnessed.fences:
+            break
+    assert witnessed.time - began == pytest.approx(fenced_after_s, abs=0.1)
 
 
 def test_a_new_leader_waits_for_nobody_where_no_master_is_concerned(
