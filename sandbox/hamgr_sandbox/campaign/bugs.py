@@ -71,8 +71,9 @@ BUGS: Mapping[str, Bug] = {
     ),
     "acknowledged-before-a-replica-has-it": Bug(
         (
+            # Long enough for a replica that is well: else monitors see that the master does not wait, and record it.
             Change(
-                "hamgr_agents/replication/settings.py", "_FOR_EVER_MS = 18446744073709551615\n", "_FOR_EVER_MS = 1\n"
+                "hamgr_agents/replication/settings.py", "_FOR_EVER_MS = 18446744073709551615\n", "_FOR_EVER_MS = 300\n"
             ),
         ),
         LOST_WRITE,
