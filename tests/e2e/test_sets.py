@@ -16,8 +16,8 @@ from fixtures.live_cluster import LiveCluster, stays
 from fixtures.waiting import wait_until
 
 from hamgr.cib.instances import base_of
-from hamgr.kube.objects import instance_of, uid_of
-from hamgr.kube.pods import is_parked
+from hamgr.kube.objects import Obj, instance_of, name_of, uid_of
+from hamgr.kube.pods import has_run
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(400)]
 
@@ -55,11 +55,14 @@ class LiveSet:
     def await_whole(self) -> None:
         self.live.wait(self.whole)
 
+    def pods(self) -> list[Obj]:
+        """Those that have run: not a parked one, nor one that is about to be parked and has no node yet."""
+        listed = self.live.request("get", "/api/v1/namespaces/default/pods", labelSelector="hamgr.io/resource=kvs")
+        return [pod for pod in listed["items"] if has_run(pod)]
+
     def uid(self, instance: str) -> str:
         """Of an instance's running pod; empty: it has none."""
-        path, chosen = "/api/v1/namespaces/default/pods", "hamgr.io/resource=kvs"
-        pods = [pod for pod in self.live.request("get", path, labelSelector=chosen)["items"] if not is_parked(pod)]
-        return next((uid_of(pod) for pod in pods if instance_of(pod) == instance), "")
+        return next((uid_of(pod) for pod in self.pods() if instance_of(pod) == instance), "")
 
     def log(self, service: str = "kv-rw") -> list[str]:
         """All writes as an instance behind a Service has them, without their terms."""
@@ -109,12 +112,7 @@ def kvs(_applied: LiveSet) -> LiveSet:
 
 
 def test_each_instance_has_its_own_pod_and_claim(kvs: LiveSet) -> None:
-    pods = kvs.live.request("get", "/api/v1/namespaces/default/pods", labelSelector="hamgr.io/resource=kvs")["items"]
-    found = {
-        pod["metadata"]["name"]: pod["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"]
-        for pod in pods
-        if not is_parked(pod)
-    }
+    found = {name_of(pod): pod["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] for pod in kvs.pods()}
     placed = {name: node for name, (_, node) in kvs.instances().items()}
     assert found == {f"kvs-{n}-{placed[f'kvs:{n}']}": f"data-kv-{n}" for n in (0, 1)}
     assert stays(kvs.whole)
