@@ -44,6 +44,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
+from hamgr.kube.parked import why_refused
 from hamgr.kube.pods import (
     Judgment,
     PodState,
@@ -607,7 +608,10 @@ class PodAgent(Agent):
     # -- parking -------------------------------------------------------------------------------------------------
 
     def park(self, ctx: ActionContext) -> ActionResult:
-        """Have a parked pod on this node. Refused unless its volume is held elsewhere, where it would just start."""
+        """Have a parked pod on this node. Refused unless its volume is held elsewhere, where it would just start.
+
+        One that is there and of no use is sent away; the next call makes another.
+        """
         try:
             wanted = self.wanted(ctx)
         except TemplateError as error:
@@ -618,9 +622,11 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, judge_pod(existing).why)
         leftover = existing if existing is not None and self._is_leftover(ctx, existing) else None
         if existing is not None and leftover is None:
-            if is_parked(existing) and _is_outdated(existing, wanted) and not is_terminating(existing):
+            waits = is_parked(existing) and not is_terminating(existing)
+            refused = why_refused(access(ctx).kube, existing) if waits else ""
+            if refused or (waits and _is_outdated(existing, wanted)):
                 _send_away(ctx, existing)
-            return ActionResult(Ocf.OK, judge_pod(existing).why)
+            return ActionResult(Ocf.OK, refused or judge_pod(existing).why)
         if refusal := why_not_park(ctx, wanted):
             return ActionResult(Ocf.ERR_GENERIC, f"pod {name_of(wanted)} is not parked: {refusal}")
         try:

@@ -242,6 +242,10 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [patch]
+  # Only with nodes on which no hamgrd looks at disks: whether a kubelet refuses a parked pod its disk after a reboot.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
   # Workloads that are scaled to 0 and lend their pod template.
   - apiGroups: [apps]
     resources: [deployments, statefulsets]

@@ -5,12 +5,15 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Mapping
+from datetime import datetime
 from typing import Any
 
 from hamgr.kube.objects import LEASE, Kind, Obj, name_of, namespace_of
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 CLOUD_SHUTDOWN = "node.cloudprovider.kubernetes.io/shutdown"
+
+_JOINING_S = 60.0  # from a Node's creation until it is Ready, which needs its network plugin
 
 # How kubelets put it (pkg/kubelet/runtime.go).
 _RUNTIME_HANGS = ("container runtime is down", "PLEG is not healthy", "container runtime status check may not have")
@@ -20,6 +23,17 @@ def ready(node: Mapping[str, Any]) -> bool | None:
     """The Ready condition: True, False, None when Unknown or never reported."""
     status = condition(node, "Ready").get("status")
     return {"True": True, "False": False}.get(str(status))
+
+
+def back_at(node: Mapping[str, Any]) -> float | None:
+    """When a node became Ready again, in seconds since 1970 by its own clock. None: it is not Ready, is so for the
+    first time since it has joined, or does not say."""
+    try:
+        since = datetime.fromisoformat(condition(node, "Ready")["lastTransitionTime"]).timestamp()
+        joined = datetime.fromisoformat(node["metadata"]["creationTimestamp"]).timestamp()
+    except (KeyError, TypeError, ValueError):
+        return None
+    return since if ready(node) and since - joined > _JOINING_S else None
 
 
 def condition(node: Mapping[str, Any], kind: str) -> Mapping[str, Any]:

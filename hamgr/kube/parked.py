@@ -12,10 +12,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from hamgr.kube import nodes
-from hamgr.kube.errors import Conflict, NotFound
+from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ANNOTATION_PARKED,
+    EVENT,
     LABEL_CLUSTER,
     NODE,
     POD,
@@ -101,6 +102,20 @@ def _is_attached(kube: Kube, pod: Obj) -> bool:
     volumes = {str((claim.get("spec") or {}).get("volumeName") or "") for claim in claims if claim is not None}
     listed = kube.list(VOLUME_ATTACHMENT.collection()).items
     return any(attached_pv(va) in volumes - {""} for va in listed if va["spec"].get("nodeName") == node_of(pod))
+
+
+def why_refused(kube: Kube, pod: Obj) -> str:
+    """What its kubelet says of a parked pod whose disk it takes for attached, as after a reboot: it tries with pauses
+    that grow to two minutes, and only another pod ends that. Empty: nothing, or events may not be read.
+
+    Raises KubeError.
+    """
+    chosen = f"involvedObject.uid={uid_of(pod)},reason=FailedMount"
+    try:
+        events = kube.list(EVENT.collection(namespace_of(pod)), field_selector=chosen).items
+    except Forbidden:
+        return ""
+    return next((said for event in events if "WaitForAttach failed" in (said := str(event.get("message")))), "")
 
 
 def _found(kube: Kube, path: str) -> Obj | None:

@@ -16,6 +16,7 @@ from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
+from math import inf
 from typing import Any
 
 import structlog
@@ -33,6 +34,7 @@ from hamgr.executor.operations import Op
 from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
+from hamgr.kube.nodes import back_at
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     LABEL_RESOURCE,
@@ -56,6 +58,7 @@ _AGAIN_S = 10.0
 _BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
 _SOON_S = 1.0  # while one standby gives way to another
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
+_UNSURE_S = 600.0  # after its return, for so long a kubelet may turn out not to have
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
 _SLICE_S = 0.3  # of a round, at most, and one question to the scheduler
 _TIMEOUT_MS = 20_000
@@ -124,16 +127,16 @@ class Parking:
         self._labels = {LABEL_CLUSTER: parts.cluster_name}
         self._clock = parts.clock
         self._cache = cache
-        self._looked_at = float("-inf")
+        self._looked_at = -inf
         self._looked_when: object = None
         self._left: deque[Primitive] = deque()  # still to be looked after this time
         self._down_at: dict[str, float] = {}  # node: when it was last seen to be down, in monotonic seconds
         self._doubled: set[str] = set()  # resources whose standby stays until a better one is warm
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._under_way: object = None  # as it was last seen, and since when it is so
-        self._under_way_since = float("-inf")
+        self._under_way_since = -inf
         self._successors: dict[tuple[str, bool], tuple[Cib, Mapping[str, GraphAction]]] = {}  # as in `_without`
-        self._asked_at = float("-inf")  # since when these answers were gathered
+        self._asked_at = -inf  # since when these answers were gathered
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
@@ -272,7 +275,10 @@ class Parking:
         (self._doubled.add if len(stay) > 1 else self._doubled.discard)(primitive.id)
         for node in parked - stay:
             self._order("unpark", node, primitive.id, primitive.agent, values_of(primitive))
-        if wanted is not None and able and wanted.node not in parked:
+        if wanted is None or not able:
+            return
+        # Of one that is there the agent reads the events, and sends it away if its kubelet refuses it the disk.
+        if wanted.node not in parked or self._unseen_for_s(wanted.node, cache) < _UNSURE_S:
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
 
     def _without(self, node: str, *, ruled: bool) -> Mapping[str, GraphAction]:
@@ -290,11 +296,21 @@ class Parking:
         """Whether a pod that is parked on the node now would get its disk at once later on: its kubelet works, and
         nothing is left there of a mount before the machine went down. Where no hamgrd can tell, the kubelet is given
         time to tidy up."""
-        is_just_back = self._clock() - self._down_at.get(node, float("-inf")) < _TIDY_S
-        if self._observations.host(node).kubelet or (is_just_back and not self._observations.has_looked(node)):
+        if self._observations.host(node).kubelet or self._unseen_for_s(node, cache) < _TIDY_S:
             return False
         disks = [disk for pod in pods for disk in _disks(pod, cache)]
         return all(disk is None or self._observations.host(node).may_mount(disk) for disk in disks)
+
+    def _unseen_for_s(self, node: str, cache: Cache) -> float:
+        """Seconds since a node came back on which no hamgrd looks for leftovers; else infinite.
+
+        What was before this leader's time only the Node tells, by another clock: a wrong one costs time, no more.
+        """
+        if self._observations.has_looked(node):
+            return inf
+        told = back_at(cache.get(NODE, node) or {})
+        ago_s = inf if told is None else self._cluster.time().timestamp() - told
+        return min(self._clock() - self._down_at.get(node, -inf), ago_s if ago_s >= 0 else inf)
 
     def _note_returns(self, nodes: Mapping[str, MembershipState], now: float) -> None:
         for node, state in nodes.items():

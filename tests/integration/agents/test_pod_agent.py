@@ -17,14 +17,27 @@ from hamgr_agents.pod import PodAgent
 from hamgr_agents.rivals import Rival
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, ActionTimeout
+from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Conflict, Forbidden, Invalid, KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import boot_id as boot_id_of
-from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC, SECRET, VOLUME_ATTACHMENT, Kind, Obj, annotations_of, uid_of
+from hamgr.kube.objects import (
+    DEPLOYMENT,
+    EVENT,
+    NODE,
+    POD,
+    PVC,
+    SECRET,
+    VOLUME_ATTACHMENT,
+    Kind,
+    Obj,
+    annotations_of,
+    is_terminating,
+    uid_of,
+)
 from hamgr.kube.pods import bind, find, is_parked, is_ready
 from hamgr.kube.volumes import attachments, claims_of, in_use
 
@@ -729,6 +742,38 @@ def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Cont
     assert uid_of(active) == uid_of(standby)
     assert "hamgr.io/parked" not in annotations_of(active)
     assert [(a.node, a.attached) for a in attachments(world.kube, volume)] == [("n2", True)]
+
+
+def test_a_parked_pod_that_its_kubelet_keeps_refusing_the_disk_goes(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    """It would get the disk up to two minutes after that is attached. That it waits for the disk is as it should be."""
+    world.add_volume("data")
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    assert agent.perform("park", context("db", "n2", template=WITH_DISK)).rc is Ocf.OK
+    uid = uid_of(pod(world.kube, "db-n2"))
+
+    def parked_after(name: str, of: str, message: str) -> ActionResult:
+        about = {"kind": "Pod", "namespace": "default", "name": "db-n2", "uid": of}
+        event = {"metadata": {"name": name}, "involvedObject": about, "reason": "FailedMount", "message": message}
+        world.kube.post(EVENT.collection("default"), event)
+        return agent.perform("park", context("db", "n2", template=WITH_DISK))
+
+    refused = 'MountVolume.WaitForAttach failed for volume "pv-data" : volume data has GET error for volume attachment'
+    assert parked_after("waits", uid, "Unable to attach or mount volumes: timed out").rc is Ocf.OK
+    assert parked_after("earlier", "of-an-earlier-pod", refused).rc is Ocf.OK
+    assert not is_terminating(pod(world.kube, "db-n2"))
+    assert refused in parked_after("refused", uid, refused).reason
+
+    def has_gone() -> bool:
+        """Asked again, as the controller does: its kubelet may have written to the pod since it was read."""
+        found = find(world.kube, "db-n2", "default")
+        if found is None or uid_of(found) != uid:
+            return True
+        agent.perform("park", context("db", "n2", template=WITH_DISK))
+        return False
+
+    wait_until(has_gone)
 
 
 def test_a_start_and_its_stop_do_not_wait_for_a_kubelet_that_has_died(

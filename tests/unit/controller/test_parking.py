@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -49,9 +50,14 @@ class Pods:
         self.more_disks: dict[str, str] = {}  # claims beside `data`, each with its driver
         self.in_use: dict[str, list[str]] = {}  # node: what its kubelet reports
         self.terminating: set[str] = set()
+        self.ready_since: dict[str, str] = {}  # node: lastTransitionTime of its condition Ready
+        self.joined = "1960-01-01T00:00:00Z"  # when these nodes were made
 
     def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
         del namespace
+        if kind is NODE and name in self.ready_since:
+            ready = {"type": "Ready", "status": "True", "lastTransitionTime": self.ready_since[name]}
+            return {"metadata": {"creationTimestamp": self.joined}, "status": {"conditions": [ready]}}
         if kind is NODE:
             return {"status": {"volumesInUse": self.in_use[name]}} if name in self.in_use else None
         drivers = {"data": self.driver, **self.more_disks}
@@ -524,6 +530,37 @@ def test_a_kubelet_is_given_time_to_tidy_up_where_its_hamgrd_has_not_looked(said
     assert orders(world, pods, parking) == []
     world.time += 25.0
     assert orders(world, pods, parking) == [("park", "n2")]
+
+
+@pytest.mark.parametrize(("ago_s", "waits"), [(5, True), (26, False), (-3600, False), (None, False)])
+def test_a_leader_that_has_not_seen_a_node_down_goes_by_when_it_became_ready(ago_s: int | None, waits: bool) -> None:
+    """A time that is still to come, or none, is nothing to wait for."""
+    world, pods = at_rest("n3"), Pods(n1=False)
+    now = world.parts.cluster.time()
+    pods.ready_since["n2"] = "soon" if ago_s is None else f"{now - timedelta(seconds=ago_s):%FT%TZ}"
+    assert orders(world, pods) == ([] if waits else [("park", "n2")])
+
+
+def test_a_new_node_has_nothing_to_tidy_up() -> None:
+    world, pods = at_rest("n3"), Pods(n1=False)
+    now = world.parts.cluster.time()
+    pods.ready_since["n2"], pods.joined = f"{now:%FT%TZ}", f"{now - timedelta(seconds=20):%FT%TZ}"
+    assert orders(world, pods) == [("park", "n2")]
+
+
+@pytest.mark.parametrize(
+    ("after_s", "looked", "again"), [(40.0, False, True), (40.0, True, False), (700.0, False, False)]
+)
+def test_where_no_hamgrd_looks_the_agent_asks_how_a_standby_fares_for_a_while_after_the_return(
+    after_s: float, looked: bool, again: bool
+) -> None:
+    pods = Pods(n1=False)
+    world, parking = just_back(pods)
+    pods.nodes["n2"], pods.in_use["n2"] = True, [IN_USE]
+    if looked:
+        told(world, "n2", HostView())
+    world.time += after_s
+    assert orders(world, pods, parking) == ([("park", "n2")] if again else [])
 
 
 def test_no_time_is_lost_once_its_hamgrd_has_found_nothing() -> None:
