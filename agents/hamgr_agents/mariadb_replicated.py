@@ -63,7 +63,7 @@ from hamgr_agents.replication.instance_pod import (
     with_instance,
 )
 from hamgr_agents.replication.ledger import Entry, entry_for
-from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, promote
+from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, note_events, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
@@ -393,7 +393,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if self._events.get(ctx.instance) != group.terms.events:  # nothing is left, or this monitor is an old one
                 return
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
-            set_events(session, events=group.terms.events)
+            set_events(session, events=group.terms.events, disabled=group.record().disabled_events)
         with self._guard:
             self._events.pop(ctx.instance, None)
 
@@ -423,6 +423,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 with writing(login, group.admit, TURN_S) as session:
                     account, password = group.terms.account, group.terms.password
                     keep_replica_account(session, account, password, tls=bool(group.terms.ca))
+                    note_events(group, session, seen)
                 self._tell_events(ctx, group)
                 writes = state.writes or (
                     "for space on its disk, at which it looks once a minute" if seen.without_space else ""

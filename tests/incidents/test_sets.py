@@ -263,6 +263,9 @@ def _full(*, master: bool) -> Callable[[SetCluster], None]:
         claim = _claim(stage.instance(master=master))
         stage.sandbox.storage.fill(claim)
         stage.later(10, lambda: stage.sandbox.storage.drain(claim))
+        stage.wait(lambda: any("is full" in found.text for found in stage.status().findings), 15, "the status to tell")
+        if not master:
+            stage.wait(lambda: stage.record()["alone"], 15, "the master to go on alone")
 
     return strike
 
@@ -270,8 +273,12 @@ def _full(*, master: bool) -> Callable[[SetCluster], None]:
 def _replica_away(stage: SetCluster) -> None:
     node = _host(stage.instance(master=False))
     stage.sandbox.partition(node)
-    time.sleep(AWAY_S)
-    stage.sandbox.heal(node)
+    until = time.monotonic() + AWAY_S
+    try:
+        stage.wait(lambda: stage.record()["alone"], 15, "the master to go on alone")
+        time.sleep(until - time.monotonic())
+    finally:
+        stage.sandbox.heal(node)
 
 
 def _large_copy(stage: SetCluster) -> None:

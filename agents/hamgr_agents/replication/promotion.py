@@ -19,6 +19,8 @@ from hamgr_agents.replication.steps import (
     applied,
     apply_without_waiting,
     close_for_writes,
+    disabled_events,
+    log_filters,
     open_for_writes,
     rescue,
     stop_following,
@@ -69,6 +71,9 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
+            if record.master is None and not accepted_by and (filters := log_filters(session)):
+                why = "replicas would never get those rows, and a failover would lose them"
+                raise Refused(f"no set begins: take {filters} out of the server's configuration, since {why}")
             if master == group.me:
                 if not accepted_by:
                     _compare(group, record, look(session))
@@ -92,7 +97,8 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
     """The master was restarted, or gets its role back: it has everything, and its replicas are as armed as before."""
     if record.handover is not None or record.anew or group.me not in record.disks:
         group.update(lambda now: now.promoted(group.me, "", disk=group.disk(group.me)))
-    open_for_writes(session, waits=not (record.alone and group.terms.degrade), events=group.terms.events)
+    waits = not (record.alone and group.terms.degrade)
+    open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
     return Promoted(f"{group.names[group.me]} goes on as the master: it has its disk, and nobody was promoted since")
 
 
@@ -227,12 +233,12 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
     at, disk = str(seen.written), group.disk(group.me)
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
         stopped = pool.submit(stop_following, session)
-        group.update(lambda now: now.promoted(group.me, alone, at, disk, unheard, seen.state))
+        record = group.update(lambda now: now.promoted(group.me, alone, at, disk, unheard, seen.state))
         stopped.result()
     if not group.terms.degrade:  # writes will wait for replicas: have them log in at once
         with suppress(PermissionError):  # the next monitor tells that
             keep_replica_account(session, group.terms.account, group.terms.password, tls=bool(group.terms.ca))
-    open_for_writes(session, waits=not group.terms.degrade, events=group.terms.events)
+    open_for_writes(session, waits=not group.terms.degrade, events=group.terms.events, disabled=record.disabled_events)
 
 
 def _heard(group: Group, record: SetRecord, number: int) -> Heard:
@@ -297,6 +303,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
         seen = look(session)
         if seen.read_only:
             return
+        note_events(group, session, seen)
         if handover_s is not None:  # on record first: once it is closed, writes would wait for that as well
             until = min(until, time.monotonic() + handover_s)
             _hand_over(group, Handover(group.me, str(seen.written), time.time() + handover_s))
@@ -308,6 +315,23 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             raise Refused(f"{group.names[group.me]} goes on as the master: {error}") from error
         if stops:
             _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
+
+
+def note_events(group: Group, session: Session, seen: Seen) -> None:
+    """Put on record which scheduled events are disabled on the master, so that the next one does not enable them."""
+    import pymysql
+
+    if seen.waits_s >= _SLICE_S or seen.without_space:  # what is stuck may have the table of events locked
+        return
+    before = group.record().disabled_events
+    try:
+        found = disabled_events(session, before)
+    except pymysql.MySQLError as error:
+        if is_silence(error):
+            raise
+        return  # its table of events is of an older version, say: then none runs anywhere
+    if found != before:
+        group.update(lambda now: replace(now, disabled_events=found) if now.master == group.me else now)
 
 
 def _hand_over(group: Group, handover: Handover | None) -> None:

@@ -43,6 +43,7 @@ class SetRecord:
     disks: Mapping[int, str] = field(default_factory=dict)  # with which disk each last had its part
     told: Mapping[int, int] = field(default_factory=dict)  # whom each replica was last told to follow
     anew: bool = False  # all disks of the set were deleted: the master begins with what its new one has
+    disabled_events: frozenset[str] = frozenset()  # which only a master can tell from the others
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -60,7 +61,7 @@ class SetRecord:
         acknowledged something, until it turns out that it has not."""
         told, alone = dict.fromkeys(others, number), "what was on record of the set was older than its servers"
         found = SetRecord(number, self.term + 1, frozenset(told), alone, disks=self.disks, told=told)
-        return found._with(number, disk)
+        return replace(found, disabled_events=self.disabled_events)._with(number, disk)
 
     def promoted(
         self,
@@ -86,7 +87,7 @@ class SetRecord:
         told = {replica: master for replica, master in self.told.items() if replica != number}
         armed = frozenset(replica for replica, master in told.items() if master == number)
         found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
-        return found._with(number, disk)
+        return replace(found, disabled_events=self.disabled_events)._with(number, disk)
 
     def _missed(self, absent: int, state: Writers, new: str) -> str:
         """The first promotion that somebody has missed and of which something is left."""
@@ -137,6 +138,7 @@ class SetRecord:
             ),
             "disks": {str(n): uid for n, uid in sorted(self.disks.items())},
             "told": {str(n): master for n, master in sorted(self.told.items())},
+            "disabled_events": sorted(self.disabled_events),
         }
 
 
@@ -162,6 +164,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             handover=Handover(int(handover[0]), str(handover[1]), float(handover[2])) if handover else None,
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},
             told={int(n): int(master) for n, master in (value.get("told") or {}).items()},
+            disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read: {error}") from error

@@ -6,9 +6,13 @@ _FOR_EVER_MS = 18446744073709551615
 
 INIT_FILE = "hamgr-init.sql"
 """In the data directory: it has `AT_START`, which a server runs before it lets anybody in."""
-AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking;"
+_FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
+AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{};".format(
+    "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS)
+)
 """`read_only` does not bind root: so until hamgr has given a server its part, a commit waits for a replica. That is no
-argument, since an image's entry point fills a new data directory by a server with the same arguments and no network."""
+argument, since an image's entry point fills a new data directory by a server with the same arguments and no network.
+A replica applies all that it has acknowledged: arguments can add to the filters of my.cnf, and not take them away."""
 
 
 def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
@@ -31,6 +35,11 @@ def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads:
         "sync-binlog": 1,
         "innodb-flush-log-at-trx-commit": 1,
         "sync-relay-log": 1,  # without it an acknowledgement comes before the disk has it
+        "relay-log-recovery": 0,  # it throws away what was acknowledged and not applied
+        "init-rpl-role": "MASTER",  # as SLAVE it takes back its last transactions: for the init container alone
+        "slave-skip-errors": "OFF",
+        "slave-exec-mode": "STRICT",
+        "replicate-events-marked-for-skip": "REPLICATE",
         "slave-parallel-threads": threads,
         "slave-parallel-mode": "optimistic",
         "slave-net-timeout": 4,  # a dead master is noticed before: who is connecting anew takes a second to stop

@@ -9,17 +9,19 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 from hamgr_agents.replication.gtid import Position, highest, last_of, position
 from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
-from hamgr_agents.sql import UNACKNOWLEDGED, Session, unlogged
+from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
 
 _LOCKED_OUT = 1205  # ER_LOCK_WAIT_TIMEOUT
 _NO_SUCH_THREAD = 1094
 _NO_SUCH_QUERY = 1957
 _NO_MASTER_INFO = 1201
+_NO_SUCH_LOG = "Could not find target log"
+_EVENTS_A_PAGE = 4096
 _PAUSE_S = 0.01
 _PARTING_S = 0.05
 _SLICE_S = 0.5
@@ -145,25 +147,39 @@ def follow_nobody(session: Session) -> None:
         session.run("RESET SLAVE ALL")
 
 
-def open_for_writes(session: Session, *, waits: bool, events: bool) -> None:
-    """Follow nobody any more, and take writes. waits: each commit waits until a replica has acknowledged it."""
+def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Collection[str] = ()) -> None:
+    """Follow nobody any more, and take writes. waits: each commit waits until a replica has acknowledged it.
+    disabled: the scheduled events that are not to run, as `disabled_events` names them."""
     follow_nobody(session)
     session.run(f"SET GLOBAL rpl_semi_sync_master_enabled = {int(waits)}, GLOBAL read_only = 0")  # in this order
     if events:
-        _start_events(session)
+        _start_events(session, disabled)
 
 
-def set_events(session: Session, *, events: bool) -> None:
+def set_events(session: Session, *, events: bool, disabled: Collection[str]) -> None:
     """Have a server that takes writes run scheduled events, or not. Any other one runs none, and stays so."""
     read_only, scheduler = session.rows("SELECT @@read_only, @@event_scheduler")[0]
     if events and not int(read_only) and scheduler == "OFF":
-        _start_events(session)
+        _start_events(session, disabled)
     elif not events and scheduler == "ON":
         session.run("SET GLOBAL event_scheduler = OFF")
 
 
-def _start_events(session: Session) -> None:
-    """Events come to a replica disabled (SLAVESIDE_DISABLED) and stay so; those that somebody has disabled do, too.
+def disabled_events(session: Session, before: Collection[str]) -> frozenset[str]:
+    """Of a master: the scheduled events that somebody has disabled, here or on a master before it, which said so."""
+    found = session.rows("SELECT event_schema, event_name, status FROM information_schema.events")
+    states = {_event(schema, name): status for schema, name, status in found}
+    return frozenset(
+        event for event, status in states.items() if status == "DISABLED" or (status != "ENABLED" and event in before)
+    )
+
+
+def _event(schema: object, name: object) -> str:
+    return f"{_quoted(schema)}.{_quoted(name)}"
+
+
+def _start_events(session: Session, disabled: Collection[str]) -> None:
+    """Events come to a replica as SLAVESIDE_DISABLED and stay so, whether they are enabled on the master or not.
 
     Replicas have nothing to learn of it, and promoting must not wait until one of them acknowledges.
     """
@@ -171,11 +187,20 @@ def _start_events(session: Session) -> None:
         "SELECT event_schema, event_name, definer FROM information_schema.events WHERE status = 'SLAVESIDE_DISABLED'"
     )
     for schema, name, definer in found:
+        if (event := _event(schema, name)) in disabled:
+            continue
         user, _, host = str(definer).rpartition("@")
         owner = f"{_quoted(user)}@{_quoted(host)}"
         with unlogged(session):
-            session.run(f"ALTER DEFINER = {owner} EVENT {_quoted(schema)}.{_quoted(name)} ENABLE")
+            session.run(f"ALTER DEFINER = {owner} EVENT {event} ENABLE")
     session.run("SET GLOBAL event_scheduler = ON")
+
+
+def log_filters(session: Session) -> str:
+    """The settings by which a server leaves databases out of its binary log; empty: there are none."""
+    (status,) = session.named("SHOW BINLOG STATUS")
+    names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
+    return " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
 
 
 def close_for_writes(session: Session, until: float) -> Position:
@@ -300,12 +325,19 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if now is None or now.sql or now.io != "No":
         return 0
     have = position(str(session.one("SELECT @@gtid_slave_pos")))
-    if sure and not _can_read(session, now):
-        raise NotYet(f"what it had received cannot be read (relay log {now.relay_file or 'unknown'})")
-    first, end = _waiting(session, now, have)
-    if first is None or have.covers(end):
-        return 0
-    file, start = first
+    found = _received(session, now, have)
+    why = ""
+    if found.first is not None and not have.covers(found.whole):
+        why = _apply(session, *found.first, found.whole, wait_s)
+    if sure and found.unread:  # half an event at its end, which nobody was told of, looks like damage before that
+        raise NotYet(f"what it had received cannot be read to its end (relay log {found.unread})")
+    if why:
+        raise Unapplied(f"what it had received is not applied: {why}", highest((have, found.whole)))
+    return have.lacks(found.whole)
+
+
+def _apply(session: Session, file: str, start: int, end: Position, wait_s: float) -> str:
+    """The relay logs from this place up to ``end``; why that was not done, else empty."""
     threads = int(session.one("SELECT @@slave_parallel_threads"))
     apply_without_waiting(session)
     session.run("SET GLOBAL slave_parallel_threads = 0")  # the server would crash with more
@@ -316,9 +348,7 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
         session.run("STOP SLAVE")
     finally:
         session.run(f"SET GLOBAL slave_parallel_threads = {threads}")
-    if why:
-        raise Unapplied(f"what it had received is not applied: {why}", highest((have, end)))
-    return have.lacks(end)
+    return why
 
 
 def _why_unapplied(session: Session, end: Position, until: float) -> str:
@@ -330,43 +360,76 @@ def _why_unapplied(session: Session, end: Position, until: float) -> str:
     return ""
 
 
-def _can_read(session: Session, now: Replication) -> bool:
-    import pymysql
+@dataclass(slots=True)
+class _Received:
+    """What the relay logs have. first: file and offset of the first transaction that was not applied. whole: up to the
+    last one that is there whole. unread: the file that could not be read to its end; empty: there is none."""
 
+    first: tuple[str, int] | None = None
+    whole: Position = field(default_factory=Position)
+    unread: str = ""
+
+
+class _Unreadable(Exception):
+    """The next event of a relay log cannot be read. absent: since the server knows of no such file."""
+
+    def __init__(self, *, absent: bool) -> None:
+        super().__init__()
+        self.absent = absent
+
+
+def _received(session: Session, now: Replication, have: Position) -> _Received:
+    """Read from the relay logs themselves: the server's record of its place (relay-log.info) lags behind under load."""
     if not now.relay_file:
-        return False
-    try:
-        session.run("SHOW RELAYLOG EVENTS IN %s LIMIT 1", now.relay_file)
-    except pymysql.MySQLError:
-        return False
-    return True
+        return _Received(unread="unknown")
+    base, _, number = now.relay_file.rpartition(".")
+    found, group, alone = _Received(), Position(), False
+    for count in itertools.count(int(number)):
+        file = f"{base}.{count:0{len(number)}}"
+        try:
+            for start, kind, info in _events_in(session, file):
+                if kind == "Gtid":  # "BEGIN GTID 0-1-12", or "GTID 0-1-12" of a statement that is a group by itself
+                    before, _, gtid = info.rpartition("GTID ")
+                    group, alone = position(gtid.split()[0]), not before
+                    if found.first is None and not have.covers(group):
+                        found.first = (file, start)
+                elif group and _ends_group(kind, info, alone=alone):
+                    found.whole, group = highest((found.whole, group)), Position()
+        except _Unreadable as error:
+            found.unread = "" if error.absent and count > int(number) else file
+            return found
+    raise AssertionError("unreachable")
 
 
-def _waiting(session: Session, now: Replication, have: Position) -> tuple[tuple[str, int] | None, Position]:
-    """Where in the relay logs the first transaction is that was not applied, and the last one that is there whole.
+def _ends_group(kind: str, info: str, *, alone: bool) -> bool:
+    if kind in ("Query", "Query_compressed"):
+        return alone or info in ("COMMIT", "ROLLBACK")
+    return kind in ("Xid", "XA_prepare")
 
-    The server's own record of that place (relay-log.info) lags behind under load.
+
+def _events_in(session: Session, file: str) -> Iterator[tuple[int, str, str]]:
+    """Offset, type and text of each event of a relay log that can be read. Raises _Unreadable where the next cannot.
+
+    One event that a crash has cut short fails the whole statement that comes to it: so pages get smaller until then.
     """
     import pymysql
 
-    base, _, number = now.relay_file.rpartition(".")
-    first: tuple[str, int] | None = None
-    whole, group, alone = Position(), Position(), False
-    for count in itertools.count(int(number or 0)):
-        file = f"{base}.{count:0{len(number)}}"
+    start, seen, most = 0, 0, _EVENTS_A_PAGE
+    while True:
         try:
-            events = session.rows("SHOW RELAYLOG EVENTS IN %s", file)
-        except pymysql.MySQLError:
-            return first, whole
-        for _, start, kind, _, _, info in events:
-            if kind == "Gtid":  # "BEGIN GTID 0-1-12", or "GTID 0-1-12" of a statement that is a group by itself
-                before, _, gtid = str(info).partition("GTID ")
-                group, alone = position(gtid.split()[0]), not before
-                if first is None and not have.covers(group):
-                    first = (file, int(start))
-            elif group and (kind == "Xid" or (kind == "Query" and (alone or str(info).startswith("COMMIT")))):
-                whole, group = highest((whole, group)), Position()
-    raise AssertionError("unreachable")
+            page = session.rows("SHOW RELAYLOG EVENTS IN %s FROM %s LIMIT %s, %s", file, start, seen, most)
+        except pymysql.MySQLError as error:
+            if is_silence(error):
+                raise
+            absent = _NO_SUCH_LOG in str(error)
+            if absent or most == 1:
+                raise _Unreadable(absent=absent and not seen) from error
+            most //= 2
+            continue
+        yield from ((int(offset), str(kind), str(info)) for _, offset, kind, _, _, info in page)
+        if len(page) < most:
+            return
+        start, seen = int(page[-1][1]), 1  # where the next one begins is not told
 
 
 def _quoted(name: object) -> str:

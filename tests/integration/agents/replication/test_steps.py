@@ -40,6 +40,16 @@ PROMISED = {  # what each server has when it starts, and what a my.cnf may say i
     "rpl_semi_sync_master_wait_point": ("AFTER_SYNC", "AFTER_COMMIT"),
     "rpl_semi_sync_master_wait_no_slave": ("ON", "OFF"),
     "rpl_semi_sync_master_timeout": (str(2**64 - 1), "1000"),
+    "relay_log_recovery": ("OFF", "ON"),
+    "slave_skip_errors": ("OFF", "all"),
+    "slave_exec_mode": ("STRICT", "IDEMPOTENT"),
+    "replicate_events_marked_for_skip": ("REPLICATE", "FILTER_ON_SLAVE"),
+    "replicate_do_db": ("", "other"),
+    "replicate_ignore_db": ("", "app"),
+    "replicate_do_table": ("", "app.other"),
+    "replicate_ignore_table": ("", "app.t"),
+    "replicate_wild_do_table": ("", "other.%"),
+    "replicate_wild_ignore_table": ("", "app.%"),
 }
 
 
@@ -182,10 +192,9 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
     master, replica = databases(2)
     replicate(master, replica)
     master.sql("CREATE EVENT app.tick ON SCHEDULE EVERY 1 DAY DO DELETE FROM app.t WHERE id < 0")
-    master.sql("CREATE EVENT app.off ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM app.t WHERE id < 0")
     events = "SELECT event_name, status, definer FROM information_schema.events ORDER BY event_name"
-    wait_until(lambda: len(replica.sql(events)) == 2)
-    assert replica.sql(events)[1][1] == "SLAVESIDE_DISABLED"
+    wait_until(lambda: replica.sql(events))
+    assert replica.sql(events)[0][1] == "SLAVESIDE_DISABLED"
     assert replica.sql("SELECT @@event_scheduler") == [("OFF",)]
     with master.session() as old, replica.session() as new:
         last = close_for_writes(old, time.monotonic() + 5)

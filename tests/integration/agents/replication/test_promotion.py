@@ -1,0 +1,111 @@
+"""What a promotion must not lose or set going, whatever a crash has left and the operator has configured."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pymysql
+import pytest
+from fixtures.databases import Database, needs_mariadb
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication import steps
+from hamgr_agents.replication.promotion import Refused, note_events
+from hamgr_agents.replication.steps import NotYet
+
+pytestmark = needs_mariadb
+Databases = Callable[[int], list[Database]]
+ROWS = set(range(1, 30))
+INSERTS = [f"INSERT INTO app.t VALUES ({number}, 1)" for number in sorted(ROWS)]
+
+
+def crashed_with_unapplied(made: ReplicatedSet, *statements: str) -> Database:
+    """Both are killed when the replica, which is the answer, has acknowledged these and applied none of them."""
+    master, replica = made.databases
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    replica.sql("STOP SLAVE SQL_THREAD")
+    master.sql(*statements)
+    master.kill()
+    replica.kill()
+    made.gone = {0}
+    return replica
+
+
+def test_a_relay_log_that_ends_in_half_an_event_is_not_taken_for_an_empty_one(databases: Databases) -> None:
+    """Nobody can tell that from one that is damaged before its end: the master's disk is awaited."""
+    made = started(databases, 2)
+    replica = crashed_with_unapplied(made, *INSERTS)
+    log = max(replica.data.glob("relay-bin.0*"))
+    log.write_bytes((whole := log.read_bytes()) + whole[-31:-8])
+    replica.start()
+    for _ in range(2):
+        with pytest.raises(NotYet, match=f"cannot be read to its end .relay log {log.name}"):
+            made.promote(1)
+    assert "by order of me" in made.promote(1, accepted_by="me").reason
+    assert replica.ids() == ROWS
+
+
+@pytest.mark.parametrize(
+    "last",
+    [
+        ("XA START 'x'", "INSERT INTO app.t VALUES (99, 1)", "XA END 'x'", "XA PREPARE 'x'"),
+        ("SET GLOBAL log_bin_compress = 1", f"CREATE TABLE app.more (id INT) COMMENT '{'long ' * 99}'"),
+    ],
+    ids=["prepared", "compressed"],
+)
+def test_the_last_transaction_is_rescued_however_it_ends(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, last: tuple[str, ...]
+) -> None:
+    monkeypatch.setattr(steps, "_EVENTS_A_PAGE", 7)
+    replica = crashed_with_unapplied(started(databases, 2), *INSERTS, *last)
+    replica.start()
+    with replica.session() as session:
+        assert steps.rescue(session, 10) == len(ROWS) + 1
+    assert replica.ids() == ROWS
+
+
+def test_a_master_takes_nothing_back_at_a_restart_whatever_my_cnf_says(databases: Databases) -> None:
+    made = ReplicatedSet(databases(1))
+    (master,) = made.databases
+    made.promote(0)
+    master.sql(*INSERTS)
+    master.kill()
+    (master.home / "my.cnf").write_text("[mariadbd]\ninit_rpl_role = SLAVE\n")
+    master.start()
+    assert master.ids() == ROWS
+
+
+def test_no_set_begins_whose_binary_log_leaves_databases_out(databases: Databases) -> None:
+    made = ReplicatedSet(databases(1))
+    (master,) = made.databases
+    master.kill()
+    master.start("--binlog-ignore-db=app")
+    with pytest.raises(Refused, match="take binlog_ignore_db = app out of"):
+        made.promote(0)
+    with pytest.raises(pymysql.MySQLError, match="read-only"):
+        pymysql.connect(host="127.0.0.1", port=master.port, user="app", password="app").query(INSERTS[0])
+
+
+def test_an_event_that_was_disabled_stays_so_on_the_next_master(databases: Databases) -> None:
+    """To a replica all of them look the same."""
+    made = started(databases, 2)
+    first, second = made.databases
+
+    def enabled(database: Database) -> set[str]:
+        found = database.sql("SELECT event_name FROM information_schema.events WHERE status = 'ENABLED'")
+        return {name for (name,) in found}
+
+    first.sql(*(f"CREATE EVENT app.{name} ON SCHEDULE EVERY 1 DAY DO DO 1" for name in ("a", "b", "c")))
+    first.sql("ALTER EVENT app.a DISABLE", "ALTER EVENT app.b DISABLE")
+    made.demote(0)
+    made.promote(1)
+    assert enabled(second) == {"c"}
+
+    made.settle()
+    second.sql("ALTER EVENT app.b ENABLE", "ALTER EVENT app.c DISABLE")
+    with second.session() as session:  # as each monitor does
+        note_events(made.group(1), session, made.look(1))
+    second.kill()
+    made.gone = {1}
+    made.promote(0)
+    assert enabled(first) == {"b"}
