@@ -203,6 +203,9 @@ def _keep_traces(harness: Harness, play: Play, row: Row, target: Path) -> None:
     layout = harness.sandbox.layout
     for machine in (layout.control, harness.sandbox.switch.home, *layout.nodes.glob("*")):
         shutil.copytree(machine / "logs", target / machine.name, dirs_exist_ok=True, ignore_dangling_symlinks=True)
+    for containers in layout.nodes.glob("*/kubelet/logs"):
+        with contextlib.suppress(OSError):  # pods come and go meanwhile
+            shutil.copytree(containers, target / containers.parts[-3] / "containers")
     with contextlib.suppress(OSError):
         shutil.copy(layout.control / "apiserver.journal", target)
     if isinstance(harness.application, KeyValue):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import stat
 from contextlib import suppress
 from pathlib import Path
@@ -90,15 +89,20 @@ def host_path(volume: Json) -> Path:
 
 
 def write_files(directory: Path, files: dict[str, tuple[bytes, int]]) -> None:
-    """Fill a directory with name -> (content, mode); names may have slashes."""
-    if directory.exists():
-        shutil.rmtree(directory)
-    directory.mkdir(parents=True)
+    """Fill a directory with name -> (content, mode); names may have slashes.
+
+    The directory stays, and each file is replaced at once: containers that outlive their kubelet have it mounted.
+    """
+    directory.mkdir(parents=True, exist_ok=True)
     for name, (content, mode) in files.items():
-        path = directory / name
+        path, new = directory / name, directory / "..new"
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(content)
-        path.chmod(mode)
+        new.write_bytes(content)
+        new.chmod(mode)
+        new.replace(path)
+    for path in list(directory.rglob("*")):
+        if path.is_file() and str(path.relative_to(directory)) not in files:
+            path.unlink()
 
 
 def files_of(volume: Json, pod: Json, node: Json, sources: Sources) -> dict[str, tuple[bytes, int]]:
