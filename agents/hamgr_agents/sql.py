@@ -162,6 +162,15 @@ class Session:
         self.rows(statement, *values)
 
     @contextlib.contextmanager
+    def any_bytes(self) -> Iterator[None]:
+        """For answers that need not be UTF-8: each byte is one character."""
+        before, self._connection.encoding = self._connection.encoding, "latin-1"
+        try:
+            yield
+        finally:
+            self._connection.encoding = before
+
+    @contextlib.contextmanager
     def patience(self, more_s: float) -> Iterator[None]:
         """For statements that the server itself takes so much longer to answer."""
         before = self._connection._read_timeout

@@ -187,6 +187,8 @@ seed() {
     once "$run/positions.sql" "$@"
     [ -z "${HAMGR_REPLACED:-}" ] || note hamgr-replaced "$HAMGR_REPLACED" # nothing is left of what that start would undo
     note hamgr-seeded "${HAMGR_SEED:-new}"
+    rm "$incoming/hamgr-complete" # first: with it and without hamgr-emptied, the next run would empty the disk again
+    sync -f "$data"
     rm -rf "$incoming"
     say "the copy is in place"
 }

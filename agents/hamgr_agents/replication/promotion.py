@@ -18,6 +18,7 @@ from hamgr_agents.replication.steps import (
     Unapplied,
     applied,
     apply_without_waiting,
+    begin_history,
     close_for_writes,
     disabled_events,
     log_filters,
@@ -95,6 +96,8 @@ def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
 
 def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
     """The master was restarted, or gets its role back: it has everything, and its replicas are as armed as before."""
+    if record.anew and not look(session).has():
+        begin_history(session)
     if record.handover is not None or record.anew or group.me not in record.disks:
         group.update(lambda now: now.promoted(group.me, "", disk=group.disk(group.me)))
     waits = not (record.alone and group.terms.degrade)
@@ -229,6 +232,9 @@ def _is_back(group: Group, master: int) -> bool:
 
 def _become_master(group: Group, session: Session, seen: Seen, unheard: Collection[int] = ()) -> None:
     """On record before it takes writes: whatever comes in between, its predecessor is replaced from then on."""
+    if not seen.has() and not seen.written:
+        begin_history(session)
+        seen = look(session)
     alone = f"{group.names[group.me]} has just been promoted"
     at, disk = str(seen.written), group.disk(group.me)
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record

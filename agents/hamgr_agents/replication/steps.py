@@ -22,6 +22,7 @@ _NO_SUCH_QUERY = 1957
 _NO_MASTER_INFO = 1201
 _NO_SUCH_LOG = "Could not find target log"
 _EVENTS_A_PAGE = 4096
+_LARGEST_EVENT = 2**30
 _PAUSE_S = 0.01
 _PARTING_S = 0.05
 _SLICE_S = 0.5
@@ -145,6 +146,13 @@ def follow_nobody(session: Session) -> None:
         if now.sql or now.io != "No":
             stop_following(session)
         session.run("RESET SLAVE ALL")
+
+
+def begin_history(session: Session) -> None:
+    """Give a server that has no GTID its first one, by a statement that changes nothing. All copies of its data have
+    that, and so can be told from data that have never been the set's."""
+    apply_without_waiting(session)
+    session.run("FLUSH PRIVILEGES")
 
 
 def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Collection[str] = ()) -> None:
@@ -322,10 +330,16 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     where that is. Raises NotYet, and Unapplied where it is known.
     """
     now = replication(session)
+    if now is not None and now.sql and now.io == "No" and not now.by_gtid:  # of a leader that did not see it to its end
+        stop_following(session)
+        now = replication(session)
     if now is None or now.sql or now.io != "No":
         return 0
     have = position(str(session.one("SELECT @@gtid_slave_pos")))
     found = _received(session, now, have)
+    if found.unread:
+        with _for_large_events(session) as another:
+            found = _received(another, now, have)
     why = ""
     if found.first is not None and not have.covers(found.whole):
         why = _apply(session, *found.first, found.whole, wait_s)
@@ -334,6 +348,16 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if why:
         raise Unapplied(f"what it had received is not applied: {why}", highest((have, found.whole)))
     return have.lacks(found.whole)
+
+
+def _for_large_events(session: Session) -> Session:
+    """A new session that reads whatever a replica may receive. Its limit is the server's at the moment of its login."""
+    before = int(session.one("SELECT @@global.max_allowed_packet"))
+    session.run(f"SET GLOBAL max_allowed_packet = {_LARGEST_EVENT}")
+    try:
+        return Session(session.login)
+    finally:
+        session.run(f"SET GLOBAL max_allowed_packet = {before}")
 
 
 def _apply(session: Session, file: str, start: int, end: Position, wait_s: float) -> str:
@@ -417,7 +441,8 @@ def _events_in(session: Session, file: str) -> Iterator[tuple[int, str, str]]:
     start, seen, most = 0, 0, _EVENTS_A_PAGE
     while True:
         try:
-            page = session.rows("SHOW RELAYLOG EVENTS IN %s FROM %s LIMIT %s, %s", file, start, seen, most)
+            with session.any_bytes():  # statements are there as clients have sent them
+                page = session.rows("SHOW RELAYLOG EVENTS IN %s FROM %s LIMIT %s, %s", file, start, seen, most)
         except pymysql.MySQLError as error:
             if is_silence(error):
                 raise

@@ -258,6 +258,9 @@ def tend_replica(group: Group, since: Since) -> State:
         return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
+    if master.written and not (seen.written or seen.applied or group.me in record.armed):
+        order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
+        return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     if apart := seen.state.beyond(master.state) or record.astray(group.me, seen.state):
         return _diverged(group, record, apart, master.state)
     if trouble := _ends_here(group, record.master, seen.replication, since):
@@ -309,7 +312,7 @@ def _follows(group: Group, record: SetRecord, now: Replication | None) -> bool:
     """Whether nothing is to be done. What has stopped on an error of its data is not started again and again; who
     receives and is not on record as one that does is, and so is who has missed a promotion."""
     at = group.locate(record.master or 0)
-    if now is None or (now.master, now.port) != (at.host, at.port):
+    if now is None or (now.master, now.port) != (at.host, at.port) or not now.by_gtid:
         return False
     if now.code == _ACCESS_DENIED and now.io != "Yes":
         return False
@@ -332,7 +335,8 @@ def _reconnected(group: Group, session: Session, record: SetRecord) -> bool:
 def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, master: Seen) -> None:
     """Following anew throws away what was received and not applied: either nothing is, or that is on record first."""
     now, everything = seen.replication, seen.has()
-    whole = now is not None and now.sql and master.written.covers(everything) and group.has_its_disk(record, group.me)
+    applies = now is not None and now.sql and now.by_gtid
+    whole = applies and master.written.covers(everything) and group.has_its_disk(record, group.me)
     if whole and not applied(session, everything, _CATCH_UP_S):
         raise NotYet("it is still applying what it had received")
     if whole:  # what has come meanwhile may be acknowledged as well

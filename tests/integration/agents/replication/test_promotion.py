@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
 
 import pymysql
@@ -62,6 +63,52 @@ def test_the_last_transaction_is_rescued_however_it_ends(
     with replica.session() as session:
         assert steps.rescue(session, 10) == len(ROWS) + 1
     assert replica.ids() == ROWS
+
+
+def test_a_rescue_that_its_leader_did_not_see_to_the_end_is_not_taken_for_done(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made = started(databases, 2)
+    replica = crashed_with_unapplied(made, *INSERTS)
+    replica.start()
+    dump = pymysql.connect(host="127.0.0.1", port=replica.port, user="app", password="app")
+    dump.query("LOCK TABLES app.t READ")
+    with monkeypatch.context() as patch:
+        patch.setattr(steps, "_why_unapplied", lambda session, *_: session.close())
+        with pytest.raises(pymysql.InterfaceError):
+            made.promote(1)
+    threading.Timer(1.0, dump.close).start()
+    made.promote(1)
+    assert replica.ids() == ROWS
+
+
+@pytest.mark.parametrize(
+    "statements",
+    [
+        (b"INSERT INTO app.blobs VALUES (1, 1, _binary'\xff\xfe\xed\xa0\x80')",),
+        ("INSERT INTO app.blobs VALUES (1, 1, REPEAT('x', 9000000))", "UPDATE app.blobs SET n = 2"),
+    ],
+    ids=["a statement that is no text", "an event above max_allowed_packet"],
+)
+def test_what_can_be_replicated_can_be_rescued(databases: Databases, statements: tuple[str, ...]) -> None:
+    made = started(databases, 2)
+    made.databases[0].sql("CREATE TABLE app.blobs (id INT PRIMARY KEY, n INT, v LONGBLOB)", *statements)
+    replica = crashed_with_unapplied(made, *INSERTS)
+    replica.start()
+    limit = replica.sql("SELECT @@global.max_allowed_packet")
+    made.promote(1)
+    assert (replica.ids(), replica.sql("SELECT @@global.max_allowed_packet")) == (ROWS, limit)
+
+
+def test_a_disk_with_data_of_before_the_set_is_no_replica(databases: Databases) -> None:
+    """Two servers of an adopted StatefulSet that never had a binary log: no GTID tells that they differ."""
+    made = ReplicatedSet(databases(2), copies=False)
+    made.databases[0].sql("SET sql_log_bin = 0", "SET GLOBAL rpl_semi_sync_master_enabled = 0", *INSERTS)
+    made.promote(0)
+    state = made.tend(1)
+    assert (state.broken, state.fit, state.stranded) == (True, False, False)
+    assert "`hamgr reseed db:1`" in state.told
+    assert (made.record.armed, made.look(1).replication) == (set(), None)
 
 
 def test_a_master_takes_nothing_back_at_a_restart_whatever_my_cnf_says(databases: Databases) -> None:

@@ -600,7 +600,7 @@ def test_an_errant_transaction_keeps_a_replica_out(databases: Databases) -> None
     made = started(databases, 2)
     made.databases[1].sql("FLUSH TABLES")
     state = made.tend(1)
-    assert "kept out: it has transactions that db:0 never had, up to 0-2-1" in str(state)
+    assert "kept out: it has transactions that db:0 never had, up to 0-2-2" in str(state)
 
 
 @pytest.mark.parametrize(
@@ -629,14 +629,14 @@ def test_a_replica_with_transactions_of_its_own_keeps_no_other_from_being_promot
 
 def test_a_server_with_data_and_logs_of_its_own_becomes_the_first_master(databases: Databases) -> None:
     """It was waited for until it would have received from somebody else what it had written itself."""
-    made = ReplicatedSet(databases(2))
+    made = ReplicatedSet(databases(2), copies=False)
     first = made.databases[0]
     first.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "INSERT INTO app.t VALUES (1, 0)")  # before hamgr ran it
     first.kill()
     first.start()
     made.promote(0)
-    made.settle()
-    assert made.databases[1].ids() == {1}
+    assert first.ids() == {1}
+    assert not made.look(0).read_only
 
 
 def test_a_former_master_that_did_not_follow_since_is_promoted_by_order(databases: Databases) -> None:
@@ -950,7 +950,7 @@ def test_a_replica_that_is_written_to_in_the_middle_of_a_switchover_is_promoted_
     made = started(databases, 2)
     made.demote(0)
     made.databases[1].sql("INSERT INTO app.t VALUES (-1, 1)")
-    with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-1") as refused:
+    with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-2") as refused:
         made.promote(1)
     assert (refused.value.better, made.record.master, made.look(1).read_only) == (0, 0, True)
     assert "goes on as the master" in made.promote(0).reason
