@@ -39,7 +39,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import delete_gracefully, is_parked, node_of
+from hamgr.kube.pods import delete_gracefully, has_run, is_parked, node_of
 from hamgr.kube.volumes import (
     Attachment,
     UnboundClaim,
@@ -180,7 +180,7 @@ class VolumeAgent(Agent):
             return ActionResult(Ocf.OK)
         if not attach_required(access(ctx).kube, volume.driver):
             return ActionResult(Ocf.OK) if self._users(ctx) else ActionResult(Ocf.NOT_RUNNING, missing)
-        if ctx.interval_ms and self._is_left_alone(ctx, volume):
+        if ctx.interval_ms and self._is_not_missed(ctx, volume):
             return ActionResult(Ocf.OK, f"{missing}, which no pod there needs just now")
         return ActionResult(Ocf.NOT_RUNNING, missing)
 
@@ -200,11 +200,14 @@ class VolumeAgent(Agent):
         told = f"{wanted.told} is deleted: claim {wanted.claim} has its data"
         return ActionResult(Ocf.OK, told, acted=True) if deleted else ActionResult(Ocf.OK)
 
-    def _is_left_alone(self, ctx: ActionContext, volume: Volume) -> bool:
-        """Whether no pod on this node uses the disk, and no other node has it."""
-        if any(attachment.node != ctx.node for attachment in attachments(access(ctx).kube, volume)):
+    def _is_not_missed(self, ctx: ActionContext, volume: Volume) -> bool:
+        """Whether no other node has the disk, and no pod on this one runs without it. For one that has just come
+        Kubernetes attaches it again, and how long that may take is up to the pod's start."""
+        runs = any(has_run(pod) for pod in self._users(ctx))  # first: it may get the disk, and run, at any moment
+        found = attachments(access(ctx).kube, volume)
+        if any(attachment.node != ctx.node for attachment in found):
             return False
-        return not self._users(ctx)
+        return not runs or any(attachment.attached and not attachment.leaving for attachment in found)
 
     def stop(self, ctx: ActionContext) -> ActionResult:
         """OK once no pod there uses the claim, the node is proved to have unmounted it, and it is detached."""

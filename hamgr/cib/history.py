@@ -215,13 +215,21 @@ def clear_failures(state: NodeState, resource: str, operation: str = "", interva
 
 def forget_recurring(state: NodeState) -> NodeState:
     """A node's state without recurring operations: they ended with the leader that ran them."""
+
+    def stays(entry: ResourceHistory, op: OpRecord) -> bool:
+        return not op.interval_ms or (op.id == f"{entry.id}_last_failure_0" and not _is_taken_back(entry, op))
+
     return replace(
-        state,
-        resources=tuple(
-            replace(h, ops=tuple(op for op in h.ops if not op.interval_ms or op.id == f"{h.id}_last_failure_0"))
-            for h in state.resources
-        ),
+        state, resources=tuple(replace(h, ops=tuple(op for op in h.ops if stays(h, op))) for h in state.resources)
     )
+
+
+def _is_taken_back(entry: ResourceHistory, failure: OpRecord) -> bool:
+    """Whether the same monitor has succeeded since, before anything was done about its failure. Without that success on
+    record the scheduler would recover an instance that is well."""
+    later = [op for op in entry.ops if op.call_id > failure.call_id]
+    is_well = any((op.operation, op.interval_ms) == (failure.operation, failure.interval_ms) for op in later)
+    return is_well and all(op.interval_ms for op in later)
 
 
 def forget_recurring_of(state: NodeState, resource: str) -> NodeState:

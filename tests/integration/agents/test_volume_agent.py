@@ -424,12 +424,23 @@ def test_a_disk_that_kubernetes_detaches_because_no_pod_uses_it_has_not_failed(
     assert (result.rc, result.reason) == (Ocf.OK, "pv-data is not attached to n1, which no pod there needs just now")
 
 
+def test_nor_has_one_that_is_being_attached_again_for_a_pod_that_waits_for_it(
+    world: ScriptedCluster, context: Context
+) -> None:
+    volume = world.add_volume("data")
+    world.script.not_attaching = True
+    world.kube.post(POD.collection("default"), user_pod("db-n1", "n1"))
+    wait_until(lambda: where(world.kube, volume) == [("n1", False)])
+    assert AGENT.perform("monitor", context("disk", "n1", claim="data", interval_ms=10_000)).rc is Ocf.OK
+
+
 def test_a_disk_that_is_missed_or_held_elsewhere_has_failed(world: ScriptedCluster, context: Context) -> None:
     volume = world.add_volume("data")
     watched = {"claim": "data", "interval_ms": 10_000}
     assert AGENT.perform("start", context("disk", "n2", claim="data")).rc is Ocf.OK
     monitored(context, "n1", "pv-data is not attached to n1", **watched)
     run_pod(world, "db-n2", "n2")
+    world.script.dead.add("n2")  # so that its pod stays running, as under a real kubelet
     world.script.not_attaching = True
     detach(world.kube, volume)
     wait_until(lambda: not any(attached for _, attached in where(world.kube, volume)))

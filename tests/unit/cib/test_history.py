@@ -90,6 +90,25 @@ def test_recurring_operations_end_with_their_leader_and_failures_stay() -> None:
     assert ids(history.forget_recurring(state)) == ["db_last_0", "db_last_failure_0"]
 
 
+@pytest.mark.parametrize(
+    ("since", "stays"),
+    [
+        ([("monitor", 10000)], False),
+        ([("monitor", 5000)], True),
+        ([("monitor", 10000), ("stop", 0)], True),  # on-fail: stop goes by it
+        ([("start", 0), ("monitor", 10000)], True),  # it is over by that start, and people are to see it
+    ],
+)
+def test_a_failure_that_its_own_monitor_has_taken_back_does_not_return_with_the_next_leader(
+    since: list[tuple[str, int]], stays: bool
+) -> None:
+    state = record(record(N1, executed("start")), executed("monitor", interval_ms=10000, rc=7, call_id=2))
+    for call_id, (task, interval_ms) in enumerate(since, 3):
+        state = record(state, executed(task, interval_ms=interval_ms, call_id=call_id))
+    left = history.forget_recurring(state)
+    assert ("db_last_failure_0" in ids(left), history.fail_counts(left)) == (stays, {"db": 1})
+
+
 def test_a_fenced_node_is_remembered_as_down_with_nothing_on_it() -> None:
     state = history.member_lost(record(history.member_up(N1), executed("start", rc=1)))
     assert (state.in_ccm, state.crmd, state.expected) == (False, False, "member")
