@@ -110,7 +110,8 @@ PARAMETERS = (
     Parameter(
         "template_from",
         "Existing workload whose template is used. deployment/NAME or statefulset/NAME, scaled to 0; of a StatefulSet, "
-        "its first pod: with the claims TEMPLATE-NAME-0, its host name NAME-0 and subdomain. Instance N of a "
+        "its first pod: with the claims TEMPLATE-NAME-0, its host name NAME-0 and subdomain; variables that ask for "
+        "the pod's name or index get NAME-0 and 0. Instance N of a "
         "globally-unique clone is the pod N of the StatefulSet; those of other clones have no such host name.",
     ),
     Parameter("image", "Image of a pod of one container, instead of a template"),

@@ -166,7 +166,23 @@ def _as_pod_of_set(template: Obj, workload: Mapping[str, Any], number: int, *, i
         template["spec"]["volumes"] = [*kept, *claims]
     if identity:
         template["spec"] |= {"hostname": pod, "subdomain": str(spec.get("serviceName") or "")}
+        _tell_identity(template["spec"], pod)
     return template
+
+
+def _tell_identity(spec: Obj, pod: str) -> None:
+    """Variables get the name and number of the StatefulSet's pod: applications call their data after these."""
+    told = {
+        "metadata.name": pod,
+        "metadata.labels['statefulset.kubernetes.io/pod-name']": pod,
+        "metadata.labels['apps.kubernetes.io/pod-index']": pod.rpartition("-")[2],
+    }
+    for container in (*(spec.get("initContainers") or []), *spec["containers"]):
+        for variable in container.get("env") or []:
+            path = ((variable.get("valueFrom") or {}).get("fieldRef") or {}).get("fieldPath")
+            if path in told:
+                del variable["valueFrom"]
+                variable["value"] = told[path]
 
 
 def _checked(template: Obj, what: str) -> Obj:

@@ -155,6 +155,16 @@ def test_a_stateful_sets_first_pod_keeps_its_stable_identity() -> None:
     assert "hostname" not in rendered(workload_template(workload(0), DEPLOYMENT))["spec"]
 
 
+def test_who_asks_for_its_pods_name_is_told_that_of_the_stateful_sets_pod() -> None:
+    """Applications name their data after it, and ours is another one on each node."""
+    paths = ["metadata.name", "metadata.labels['apps.kubernetes.io/pod-index']", "status.podIP"]
+    env = [{"name": f"V{n}", "valueFrom": {"fieldRef": {"fieldPath": path}}} for n, path in enumerate(paths)]
+    spec = {key: [{"name": key.lower(), "image": "i", "env": env}] for key in ("containers", "initContainers")}
+    made = workload_template(workload(0, template={"spec": spec}), STATEFUL_SET, 2)["spec"]
+    for (container,) in (made["containers"], made["initContainers"]):
+        assert container["env"] == [{"name": "V0", "value": "db-2"}, {"name": "V1", "value": "2"}, env[2]]
+
+
 def test_an_instance_is_its_own_pod_of_the_stateful_set() -> None:
     claims = [{"metadata": {"name": "data"}}]
     template = workload_template(workload(0, volumeClaimTemplates=claims, serviceName="peers"), STATEFUL_SET, 2)
