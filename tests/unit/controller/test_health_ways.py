@@ -13,6 +13,7 @@ import pytest
 from fixtures.leader_world import FILE, World
 
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
+from hamgr.controller.placement.node_constraints import NodeRule
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.status.outlook import at_once
 from hamgr.controller.status.report import Reporter
@@ -459,6 +460,12 @@ def test_what_runs_and_could_not_fail_over_is_a_warning(
     assert finding.text.startswith("db could not fail over: without n2 it would run nowhere; n1: ")
     assert why in finding.text
     assert advice in finding.text
+
+
+def test_cordoned_nodes_take_over_where_no_other_is_left_so_they_are_no_reason_for_that_warning() -> None:
+    world = running()
+    world.cluster_state.set_rules(tuple(NodeRule("cordoned", "db", node, "it is cordoned") for node in ("n1", "n3")))
+    assert "no-failover" not in {finding.code for finding in Desk(world).look_ahead().findings}
 
 
 def test_why_a_node_is_not_taken_is_told_of_bars_and_of_a_failover_that_would_find_none() -> None:
