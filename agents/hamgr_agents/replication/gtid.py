@@ -46,6 +46,10 @@ class Writers:
         """All that either has seen."""
         return Writers({**self.last, **other.beyond(self).last})
 
+    def up_to(self, at: Position) -> Writers:
+        """Those who had written their last transaction when the history came to this position."""
+        return Writers({who: sequence for who, sequence in self.last.items() if sequence <= at.last.get(who[0], 0)})
+
     def astray(self, server: int, began: Position) -> Writers:
         """What is here of after ``began`` and no part of the history that ``server`` has gone on with from there.
 

@@ -7,8 +7,9 @@ _FOR_EVER_MS = 18446744073709551615
 INIT_FILE = "hamgr-init.sql"
 """In the data directory: it has `AT_START`, which a server runs before it lets anybody in."""
 _FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
-AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{};".format(
-    "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS)
+AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{};".format(
+    "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS),
+    " /*M!101100 , GLOBAL replicate_rewrite_db = '' */",  # a variable since MariaDB 10.11
 )
 """`read_only` does not bind root: so until hamgr has given a server its part, a commit waits for a replica. That is no
 argument, since an image's entry point fills a new data directory by a server with the same arguments and no network.

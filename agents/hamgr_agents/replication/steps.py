@@ -12,7 +12,7 @@ import time
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from hamgr_agents.replication.gtid import Position, highest, last_of, position
+from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position
 from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
 
@@ -153,6 +153,15 @@ def begin_history(session: Session) -> None:
     that, and so can be told from data that have never been the set's."""
     apply_without_waiting(session)
     session.run("FLUSH PRIVILEGES")
+
+
+def set_history(session: Session, state: Writers) -> None:
+    """Begin the binary log anew, knowing who has written what. For a server that follows nobody and takes no writes."""
+    ordered = sorted(state.last.items(), key=lambda each: each[1])  # of a domain, the last one is its position
+    gtids = ",".join(f"{domain}-{server}-{sequence}" for (domain, server), sequence in ordered)
+    _count_as_applied(session)  # or its position would be nowhere between the next two statements
+    session.run("RESET MASTER")
+    session.run("SET GLOBAL gtid_binlog_state = %s", gtids)
 
 
 def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Collection[str] = ()) -> None:

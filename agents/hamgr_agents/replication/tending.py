@@ -19,6 +19,7 @@ from hamgr_agents.replication.steps import (
     copy_waits,
     end_commits,
     follow,
+    set_history,
     stop_receiving,
     unacknowledged,
 )
@@ -258,7 +259,7 @@ def tend_replica(group: Group, since: Since) -> State:
         return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
-    if master.written and not (seen.written or seen.applied or group.me in record.armed):
+    if master.written and not (seen.written or seen.applied):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     if apart := seen.state.beyond(master.state) or record.astray(group.me, seen.state):
@@ -317,7 +318,7 @@ def _follows(group: Group, record: SetRecord, now: Replication | None) -> bool:
     if now.code == _ACCESS_DENIED and now.io != "Yes":
         return False
     known = group.me in record.armed and group.me not in record.unheard
-    return bool(now.code and not now.sql) or (now.sql and now.io != "No" and known)
+    return now.broken or (now.sql and now.io != "No" and known)
 
 
 def _reconnected(group: Group, session: Session, record: SetRecord) -> bool:
@@ -347,6 +348,8 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
         session.run("STOP SLAVE")
         if look(session).state.beyond(master.state):
             raise NotYet("it has diverged from the master")
+    if now is None and (passed := master.state.up_to(everything)).beyond(seen.state):
+        set_history(session, seen.state.joined(passed))  # a copy has what its donor had told before it began
     forgotten = "" if whole else f"{group.names[group.me]} has just been started"
 
     def following(now: SetRecord) -> SetRecord:
@@ -363,7 +366,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
     now, name = seen.replication, group.names[group.me]
     if now is None:
         return State(master_trouble or "follows nobody yet", "it follows nobody")
-    if not now.sql and now.code:
+    if now.broken:
         return State(f"replication stopped: {now.trouble}", "its replication has stopped", broken=True)
     if own := seen.of_its_own():
         return State(f"kept out: {own}", "it has diverged from the master", broken=True)

@@ -28,7 +28,8 @@ class Replication:
     trouble: str  # the last error of either thread
     code: int  # its number, 0: none
     relay_file: str
-    by_gtid: bool = True  # else a rescue has begun: it applies a relay log, and `received` says nothing of that
+    broken: bool  # whether applying has stopped on an error of its own
+    by_gtid: bool  # else a rescue has begun: it applies a relay log, and `received` says nothing of that
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +133,7 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         trouble=str(row["Last_SQL_Error"] or row["Last_IO_Error"] or ""),
         code=sql_code or io_code,
         relay_file=str(row["Relay_Log_File"] or ""),
+        broken=bool(sql_code) and row["Slave_SQL_Running"] != "Yes",
         by_gtid=row["Using_Gtid"] != "No",
     )
 

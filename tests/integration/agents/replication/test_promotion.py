@@ -13,6 +13,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents.replication import steps
 from hamgr_agents.replication.promotion import Refused, note_events
 from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.tending import tend_master
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -109,6 +110,44 @@ def test_a_disk_with_data_of_before_the_set_is_no_replica(databases: Databases) 
     assert (state.broken, state.fit, state.stranded) == (True, False, False)
     assert "`hamgr reseed db:1`" in state.told
     assert (made.record.armed, made.look(1).replication) == (set(), None)
+
+    made.shared.write({})  # etcd is lost: whoever is there may have acknowledged something
+    tend_master(made.group(0), made.since)
+    assert (made.tend(1).broken, made.look(1).replication) == (True, None)
+
+
+def test_that_the_master_was_out_of_reach_is_no_reason_against_a_replica_that_was_stopped(databases: Databases) -> None:
+    """So it is left by a leader that died in the middle of the promotion."""
+    made = started(databases, 2)
+    master, replica = made.databases
+    master.sql(*INSERTS)
+    wait_until(lambda: replica.ids() == ROWS)
+    master.kill()
+    wait_until(lambda: made.look(1).replication.code)
+    replica.sql("STOP SLAVE")
+    made.gone = {0}
+    assert not made.tend(1).broken
+    assert made.promote(1).reason == "promoted db:1: it has all that was acknowledged"
+
+
+def test_a_copy_that_was_made_across_a_switchover_knows_of_all_that_the_former_master_wrote(
+    databases: Databases,
+) -> None:
+    """Its donor has told who wrote what before the copy began. As a master it would have all others kept out."""
+    made = started(databases, 3)
+    first, second, copy = made.databases
+    first.sql(INSERTS[0])
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    second.sql(INSERTS[1])
+    wait_until(lambda: copy.ids() == {1, 2})
+    copy.sql("STOP SLAVE", "RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_binlog_state = '0-1-1,0-2-3'")
+    made.settle()
+    made.demote(1)
+    made.promote(2)
+    made.settle()
+    assert made.record.armed == {0, 1}
 
 
 def test_a_master_takes_nothing_back_at_a_restart_whatever_my_cnf_says(databases: Databases) -> None:

@@ -44,6 +44,7 @@ PROMISED = {  # what each server has when it starts, and what a my.cnf may say i
     "slave_skip_errors": ("OFF", "all"),
     "slave_exec_mode": ("STRICT", "IDEMPOTENT"),
     "replicate_events_marked_for_skip": ("REPLICATE", "FILTER_ON_SLAVE"),
+    "replicate_rewrite_db": ("", "app->other"),
     "replicate_do_db": ("", "other"),
     "replicate_ignore_db": ("", "app"),
     "replicate_do_table": ("", "app.other"),
