@@ -35,11 +35,24 @@ once() { # start the server for the statements of a file, the last of which ends
     shift
     set -- "$@" --datadir="$data" --skip-networking --socket="$run/s" --pid-file="$run/pid" --init-file="$file"
     [ "$(id -u)" != 0 ] || set -- "$@" --user=mysql
-    long mariadbd "$@" 2>"$run/log" || {
-        tail -n 5 "$run/log" >&2
-        return 1
-    }
+    redo=$(wc -c 2>/dev/null <"$data/ib_logfile0") || redo=0 # the template's arguments are not here: no need to resize it
+    [ "$redo" -lt 4194304 ] || set -- "$@" --innodb-log-file-size="$redo"
+    : >"$run/log"
+    mariadbd "$@" 2>"$run/log" &
+    child=$!
+    # With prepared transactions it never ends after that, on a full disk say.
+    (while sleep 0.5; do ! without_innodb || kill -KILL "$child" || exit; done) >/dev/null 2>&1 &
+    watch=$!
+    helpers="$helpers $watch"
+    code=0
+    wait "$child" || code=$?
+    child=
+    kill "$watch" 2>/dev/null || :
+    [ "$code" = 0 ] || tail -n 5 "$run/log" >&2
+    return "$code"
 }
+
+without_innodb() { grep -q 'InnoDB: Plugin initialization aborted' "$run/log"; }
 
 ends_at() { # whether the last transaction of each domain is that of the position (server 0: any): ends_at POSITION FILE...
     position=$1
@@ -93,7 +106,13 @@ rejoin() {
     save "replaced-${HAMGR_REPLACED%%@*}" "${HAMGR_REPLACED#*@}"
     note hamgr-replaced "$HAMGR_REPLACED"
     printf 'SHUTDOWN;\n' >"$run/end.sql"
-    once "$run/end.sql" "$@" --init-rpl-role=SLAVE || say "it refuses to start as a replica: it is started as it is"
+    ! once "$run/end.sql" "$@" --init-rpl-role=SLAVE || return 0
+    if without_innodb; then # so it has taken nothing back, and no server runs before the next try
+        rm "$data/hamgr-replaced"
+        say "InnoDB does not start: is the disk full?"
+        exit 1
+    fi
+    say "it refuses to start as a replica: it is started as it is"
 }
 
 receive() { # receive HOST:PORT

@@ -168,6 +168,35 @@ def test_a_replaced_master_that_cannot_take_its_tail_back_starts_as_it_is_and_is
     assert (old.ids(), new.ids()) == ({-7}, set())
 
 
+@pytest.mark.root
+@pytest.mark.skipif(os.geteuid() != 0, reason="it mounts a file system")
+def test_a_replaced_master_whose_disk_is_full_rejoins_once_there_is_space(databases: Databases) -> None:
+    """A server that cannot start InnoDB may never end. And the redo log of this one is not of the default size."""
+    made = started(databases, 2)
+    old = made.databases[0]
+    old.sql("SET GLOBAL innodb_flush_log_at_timeout = 2700")
+    written(made, 0)
+    old.kill()
+    made.gone = {0}
+    made.promote(1)
+    kept, filler = old.data.rename(old.home / "kept"), old.data / "hamgr-filler"
+    old.data.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200m", "full", old.data], check=True)
+    try:
+        shutil.copytree(kept, old.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("ibtmp1"))
+        redo = (old.data / "ib_logfile0").stat().st_size
+        filler.write_bytes(bytes(shutil.disk_usage(old.data).free - 2**20))
+        with pytest.raises(AssertionError, match="InnoDB does not start"):
+            prepare(old, replaced=made.record.replaced[0])
+        filler.unlink()
+        said = prepare(old, replaced=made.record.replaced[0])
+        assert "beyond" in said, "the start as a replica was used up"
+        assert "refuses" not in said
+        assert (old.data / "ib_logfile0").stat().st_size == redo
+    finally:
+        subprocess.run(["umount", "--lazy", old.data], check=True)
+
+
 def test_an_empty_disk_gets_a_copy_and_replicates_from_there(databases: Databases) -> None:
     made = started(databases, 3)
     written(made, 0)
