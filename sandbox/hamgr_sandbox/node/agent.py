@@ -162,6 +162,7 @@ class Agent:
                 continue
             with contextlib.suppress(OSError, ValueError, KeyError):
                 pod = json.loads(path.read_text())
+                pod["metadata"]["deletionGracePeriodSeconds"] = 1  # whatever it had asked for (kubelet_pods.go)
                 log.info("pod %s is gone from the API server: ending it", pod["metadata"]["name"])
                 self._begin(pod).vanish()
 

@@ -187,7 +187,7 @@ def test_what_cannot_be_started_says_why(node: Cluster) -> None:
 
 def test_containers_outlive_their_agent_and_are_found_again(node: Cluster) -> None:
     node.create("p", {"containers": [container("sh", "-c", FOREVER)]})
-    node.create("gone", {"containers": [container("sh", "-c", FOREVER)]})
+    node.create("gone", {"containers": [container("sh", "-c", STUBBORN)], "terminationGracePeriodSeconds": 600})
     before = node.await_ready("p")
     node.await_ready("gone")
     node.stop_agent("n1")
