@@ -27,6 +27,7 @@ from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
 
 from hamgr.kube.objects import uid_of
+from hamgr.kube.pods import is_ready
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
 
@@ -301,7 +302,7 @@ def _new_template(stage: SetCluster) -> None:
     stage.order("restart", "mariadb-set")
 
     def done() -> bool:
-        now = {uid_of(pod) for pod in [stage.instance(master=True), *stage.replicas()]}
+        now = {uid_of(pod) for pod in stage.pods() if is_ready(pod)}  # for a moment none of them is the master
         return len(now) == len(before) and not now & before
 
     stage.wait(lambda: stage.quiet() and done(), 200, "each instance to have the new template")
