@@ -22,11 +22,12 @@ from hamgr_sandbox.campaign.nemesis import Struck, place, strike, undo_all
 from hamgr_sandbox.campaign.onlooker import Onlooker, has_pods, is_configured
 from hamgr_sandbox.campaign.orders import TROUBLE, Undo, orders_in_force, put_right
 from hamgr_sandbox.campaign.partitioned_client import PartitionedClient
-from hamgr_sandbox.campaign.schedule import Fault, Levels, Schedule
+from hamgr_sandbox.campaign.schedule import Fault, Kind, Levels, Schedule
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.errors import SandboxError
 
 WHOLE_TIMEOUT_S = 60.0
+_SLEEPS_S = 60.0  # MariaDB, whenever it has found its disk full, and for however short a time it was
 _CLEAN_UP_EVERY_S = 4.0
 _LOOK_S = 0.25
 _READS = 3
@@ -69,12 +70,15 @@ class Play:
     def __init__(self, harness: Harness) -> None:
         self._harness = harness
         self.acknowledged: list[kvapp.Acknowledged] = []
+        self._patience_s = WHOLE_TIMEOUT_S
         self._whole_since = 0.0
         self._last_missing = ""
 
     def perform(self, seed: int) -> Row:
         """Play the schedule of a seed. Raises what a broken sandbox raises."""
         schedule = self._harness.application.schedule(seed)
+        sleeps = self._harness.application.speaks == "sql" and Kind.DISK_FULL in (each.kind for each in schedule.faults)
+        self._patience_s = WHOLE_TIMEOUT_S + (_SLEEPS_S if sleeps else 0.0)
         row = Row(seed, schedule.levels)
         began = time.monotonic()
         self._harness.fence_by(schedule.levels)
@@ -150,7 +154,7 @@ class Play:
         """Give the last order, wait until it is carried out, and look for a while; what hinders it, or empty."""
         began = time.monotonic()
         while (struck := _strike(self._harness, last)[0]).missed or self._under_way():
-            if time.monotonic() - began > WHOLE_TIMEOUT_S:
+            if time.monotonic() - began > self._patience_s:
                 return f"{last.kind} is not carried out: {struck.missed or self._under_way()}"
             self._tidy_up(orders=False)
             time.sleep(1.0)
@@ -229,7 +233,7 @@ class Play:
         while (now := time.monotonic()) - self._whole_since < _WHOLE_FOR_S:
             if missing := self._missing(client):
                 self._last_missing = missing
-                if now - began > WHOLE_TIMEOUT_S:
+                if now - began > self._patience_s:
                     return missing
                 if now - tidied > _CLEAN_UP_EVERY_S:
                     tidied = now
