@@ -629,14 +629,16 @@ def test_a_replica_with_transactions_of_its_own_keeps_no_other_from_being_promot
 
 def test_a_server_with_data_and_logs_of_its_own_becomes_the_first_master(databases: Databases) -> None:
     """It was waited for until it would have received from somebody else what it had written itself."""
-    made = ReplicatedSet(databases(2), copies=False)
-    first = made.databases[0]
+    made = ReplicatedSet(databases(2))
+    first, copy = made.databases
+    copy.sql("SET sql_log_bin = 0", "INSERT INTO app.t VALUES (1, 0)")
     first.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "INSERT INTO app.t VALUES (1, 0)")  # before hamgr ran it
     first.kill()
     first.start()
     made.promote(0)
-    assert first.ids() == {1}
-    assert not made.look(0).read_only
+    made.settle()
+    first.sql("INSERT INTO app.t VALUES (2, 0)")
+    wait_until(lambda: copy.ids() == {1, 2})
 
 
 def test_a_former_master_that_did_not_follow_since_is_promoted_by_order(databases: Databases) -> None:

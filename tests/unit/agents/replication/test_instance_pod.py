@@ -35,6 +35,7 @@ def test_the_servers_container_gets_arguments_and_nothing_that_undoes_transactio
     assert main["args"][0] == "--max-connections=500"
     assert {"--server-id=2", "--read-only=1", "--skip-slave-start=1"} <= set(main["args"])
     assert [each for each in main["args"] if "init-rpl-role" in each] == ["--init-rpl-role=MASTER"]
+    assert str(made["spec"]["containers"]).count("init-rpl-role") == 1
     assert "4@0-0-77" not in str(made["spec"]["containers"])
     (prepare,) = made["spec"]["initContainers"]
     assert prepare["name"] == PREPARE
