@@ -95,7 +95,7 @@ def next_step(
     if near and (record.alone or not master.semi_sync):
         return Step(Do.COVER, min(near))
     for number in sorted(record.armed):
-        if acknowledging and (number not in replicas or replicas[number].gone):
+        if acknowledging and not record.alone and (number not in replicas or replicas[number].gone):
             return Step(Do.DISARM, number)
     return None
 

@@ -8,9 +8,11 @@ runs when the pod starts.
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
+from itertools import dropwhile
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from hamgr.kube.objects import Obj
@@ -27,6 +29,7 @@ CERTIFICATES = "/etc/hamgr-tls"
 """Where the servers find ca.crt, tls.crt and tls.key."""
 _TLS_VOLUME = "hamgr-tls"
 _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
+_USUAL_DATA = PurePosixPath("/var/lib/mysql")
 _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
 
 
@@ -75,7 +78,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     made = copy.deepcopy(dict(template))
     spec = made["spec"]
     main = _container(spec, server.container)
-    data = _data_directory(spec, main)
+    data, _ = _data(spec, main)
     _refuse_init_file(main)
     arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
     if server.tls:
@@ -93,8 +96,10 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     prepare = {
         **common,
         "name": PREPARE,
-        "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *arguments],
+        "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *_options(main)],
+        **({"envFrom": main["envFrom"]} if "envFrom" in main else {}),
         "env": [
+            *(main.get("env") or []),  # which the options may name
             *variables,
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
             {"name": "HAMGR_AT_START", "value": AT_START},
@@ -131,11 +136,7 @@ def data_claim(spec: Mapping[str, Any], container: str) -> str:
 
     Raises TemplateError.
     """
-    mounts = {mount["name"] for mount in _container(spec, container).get("volumeMounts") or []}
-    for volume in spec.get("volumes") or []:
-        if volume["name"] in mounts and (claim := volume.get("persistentVolumeClaim")):
-            return str(claim["claimName"])
-    raise TemplateError(f"container {container or spec['containers'][0]['name']} mounts no claim")
+    return _data(spec, _container(spec, container))[1]
 
 
 def certificate_arguments(folder: str) -> tuple[str, ...]:
@@ -146,8 +147,8 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
 
 def _refuse_init_file(main: Obj) -> None:
     """A server runs only one, the last that is named."""
-    for word in (*(main.get("command") or []), *(main.get("args") or [])):
-        if str(word).replace("_", "-").startswith("--init-file"):
+    for word in _options(main):
+        if word.replace("_", "-").startswith("--init-file"):
             raise TemplateError(
                 f"container {main['name']} has {word}, but a replicated server's init file is hamgr's: "
                 "put settings into my.cnf, and run other statements on the master"
@@ -187,10 +188,29 @@ def _container(spec: Mapping[str, Any], name: str) -> Obj:
     raise TemplateError(f"the template has no container {name}")
 
 
-def _data_directory(spec: Mapping[str, Any], container: Mapping[str, Any]) -> str:
-    """Where the server's container mounts its claim."""
-    claims = {volume["name"] for volume in spec.get("volumes") or [] if volume.get("persistentVolumeClaim")}
-    for mount in container.get("volumeMounts") or []:
-        if mount["name"] in claims:
-            return str(mount["mountPath"])
-    raise TemplateError(f"container {container['name']} mounts no claim: a replicated server needs a disk of its own")
+def _options(container: Mapping[str, Any]) -> list[str]:
+    """What a container gives its server: all from the first long option on."""
+    words = (str(word) for part in ("command", "args") for word in container.get(part) or [])
+    return list(dropwhile(lambda word: not word.startswith("--"), words))
+
+
+def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, str]:
+    """The server's data directory, and the claim that it is on. Raises TemplateError."""
+    claims = {volume["name"]: volume.get("persistentVolumeClaim") for volume in spec.get("volumes") or []}
+    mounts = (mount for mount in container.get("volumeMounts") or [] if claims.get(mount["name"]))
+    disks = {PurePosixPath(mount["mountPath"]): str(claims[mount["name"]]["claimName"]) for mount in mounts}
+    who = f"container {container['name']}"
+    if not disks:
+        raise TemplateError(f"{who} mounts no claim: a replicated server needs a disk of its own")
+    if named := re.findall(r"(?:^|\s)--datadir[=\s](\S+)", " ".join(_options(container))):
+        directory = PurePosixPath(named[-1])
+    elif len(disks) == 1 or _USUAL_DATA in disks:
+        directory = _USUAL_DATA if _USUAL_DATA in disks else next(iter(disks))
+    else:
+        raise TemplateError(f"{who} mounts several claims: say by the argument --datadir where its data are")
+    if "$(" in str(directory):
+        raise TemplateError(f"{who} has its data in {directory}: write that without variables")
+    for folder in (directory, *directory.parents):
+        if folder in disks:
+            return str(directory), disks[folder]
+    raise TemplateError(f"{who} has its data in {directory}, which is on no claim")

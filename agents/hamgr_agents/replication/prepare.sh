@@ -35,7 +35,7 @@ once() { # start the server for the statements of a file, the last of which ends
     shift
     set -- "$@" --datadir="$data" --skip-networking --socket="$run/s" --pid-file="$run/pid" --init-file="$file"
     [ "$(id -u)" != 0 ] || set -- "$@" --user=mysql
-    redo=$(wc -c 2>/dev/null <"$data/ib_logfile0") || redo=0 # the template's arguments are not here: no need to resize it
+    redo=$(wc -c 2>/dev/null <"$data/ib_logfile0") || redo=0 # an entry point may have set its size: not to be resized here
     [ "$redo" -lt 4194304 ] || set -- "$@" --innodb-log-file-size="$redo"
     : >"$run/log"
     mariadbd "$@" 2>"$run/log" &
@@ -107,12 +107,16 @@ rejoin() {
     note hamgr-replaced "$HAMGR_REPLACED"
     printf 'SHUTDOWN;\n' >"$run/end.sql"
     ! once "$run/end.sql" "$@" --init-rpl-role=SLAVE || return 0
-    if without_innodb; then # so it has taken nothing back, and no server runs before the next try
-        rm "$data/hamgr-replaced"
+    if without_innodb; then
         say "InnoDB does not start: is the disk full?"
-        exit 1
+    elif [ "$code" = 137 ]; then
+        say "the server was killed: has the container too little memory?"
+    else
+        say "it refuses to start as a replica: it is started as it is"
+        return 0
     fi
-    say "it refuses to start as a replica: it is started as it is"
+    rm "$data/hamgr-replaced" # no server serves before the next try
+    exit 1
 }
 
 receive() { # receive HOST:PORT
@@ -170,8 +174,16 @@ positions() { # the statements that give a copy its place in the replication
         "$state" "$gtid"
 }
 
+refuse_other_data() { # a disk is emptied for a copy
+    found=$(find "$data" -mindepth 1 -name 'hamgr-*' -prune -o -name ibdata1 -print -quit 2>/dev/null) || :
+    [ -n "$found" ] || return 0
+    say "no copy is made: there are data in ${found%/*}, and no database mysql in $data. Is --datadir missing?"
+    exit 1
+}
+
 seed() {
     if [ ! -e "$incoming/hamgr-complete" ]; then
+        [ -d "$data/mysql" ] || [ -n "${HAMGR_SEED:-}" ] || refuse_other_data
         tell_progress
         # Little by little: all of it at once would hold up the commits of whoever has a disk on the same storage.
         while sleep 0.05; do sync -f "$data"; done >/dev/null 2>&1 &
@@ -212,6 +224,7 @@ seed() {
     say "the copy is in place"
 }
 
+mkdir -p "$data"
 noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||

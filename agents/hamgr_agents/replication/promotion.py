@@ -21,11 +21,11 @@ from hamgr_agents.replication.steps import (
     begin_history,
     close_for_writes,
     disabled_events,
-    log_filters,
     open_for_writes,
     rescue,
     stop_following,
     stop_receiving,
+    why_unfit,
 )
 from hamgr_agents.replication.view import Seen, look, replication
 from hamgr_agents.sql import Session, end_late_session, is_silence, writing
@@ -72,9 +72,8 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
-            if record.master is None and not accepted_by and (filters := log_filters(session)):
-                why = "replicas would never get those rows, and a failover would lose them"
-                raise Refused(f"no set begins: take {filters} out of the server's configuration, since {why}")
+            if record.master is None and not accepted_by and (why := why_unfit(session)):
+                raise Refused(f"no set begins: {why}")
             if master == group.me:
                 if not accepted_by:
                     _compare(group, record, look(session))

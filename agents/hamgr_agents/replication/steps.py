@@ -11,6 +11,7 @@ import itertools
 import time
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
+from pathlib import PurePosixPath
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position
 from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
@@ -117,8 +118,8 @@ def apply_without_waiting(session: Session) -> None:
 
 
 def _count_as_applied(session: Session) -> None:
-    """On a snapshot of a master's disk the binary log is of another server's writing, which MASTER_DEMOTE_TO_SLAVE does
-    not count: all of it would be fetched again."""
+    """On a snapshot of a master's disk, or an adopted one, the binary log is of another server's writing, which
+    gtid_current_pos does not count: a replica would fetch all of it again, and a copy would have no position."""
     counted, written = session.rows("SELECT CAST(@@gtid_current_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
     if not position(counted).covers(position(written)):
         session.run("SET GLOBAL gtid_slave_pos = %s", last_of(f"{counted},{written}"))
@@ -168,6 +169,7 @@ def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Co
     """Follow nobody any more, and take writes. waits: each commit waits until a replica has acknowledged it.
     disabled: the scheduled events that are not to run, as `disabled_events` names them."""
     follow_nobody(session)
+    _count_as_applied(session)
     session.run(f"SET GLOBAL rpl_semi_sync_master_enabled = {int(waits)}, GLOBAL read_only = 0")  # in this order
     if events:
         _start_events(session, disabled)
@@ -213,11 +215,17 @@ def _start_events(session: Session, disabled: Collection[str]) -> None:
     session.run("SET GLOBAL event_scheduler = ON")
 
 
-def log_filters(session: Session) -> str:
-    """The settings by which a server leaves databases out of its binary log; empty: there are none."""
+def why_unfit(session: Session) -> str:
+    """What a server's configuration has that no argument overrules and no set can work with; empty: nothing."""
     (status,) = session.named("SHOW BINLOG STATUS")
     names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
-    return " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
+    if filters := " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name]):
+        why = "replicas would never get those rows, and a failover would lose them"
+        return f"take {filters} out of the server's configuration, since {why}"
+    data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
+    if data != init_file.parent:  # which is where the pod's scripts look
+        return f"its data are in {data}, not in {init_file.parent}: name that by --datadir in the container's arguments"
+    return ""
 
 
 def close_for_writes(session: Session, until: float) -> Position:

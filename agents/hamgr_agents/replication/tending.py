@@ -201,7 +201,8 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
             raise NotYet("it was started again meanwhile")
         keeper = next(n for n, r in replicas.items() if n != number and r.armed and r.receives())
         _have_everything(group, session, keeper)
-        group.update(lambda now: now.disarmed(number) if keeper in now.armed else now)
+        # One that was started meanwhile has set `alone` before it follows again.
+        group.update(lambda now: now.disarmed(number) if keeper in now.armed and not now.alone else now)
 
 
 def _answers(group: Group, number: int) -> bool:
@@ -257,6 +258,9 @@ def tend_replica(group: Group, since: Since) -> State:
         return _state(group, record, seen, since, f"the master does not answer ({said(error)})")
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
+    if master.read_only and not group.has_its_disk(record, record.master):  # what that lacks is not errant
+        state = _state(group, record, seen, since, "the master has another disk")
+        return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
     if master.written and not (seen.written or seen.applied):

@@ -385,3 +385,49 @@ def test_an_entry_point_fills_a_new_disk_without_waiting_for_a_replica(databases
     database.kill()
     database.start()
     assert database.sql("SELECT @@gtid_binlog_pos, @@rpl_semi_sync_master_enabled") == [("0-1-1", 1)]
+
+
+def test_a_disk_with_a_data_directory_further_down_is_not_taken_for_an_empty_one(databases: Databases) -> None:
+    made = started(databases, 2)
+    master, replica = made.databases
+    replica.kill()
+    below = replica.data.rename(replica.home / "below")
+    replica.data.mkdir()
+    below = below.rename(replica.data / "below")
+    with donor(master) as address, pytest.raises(AssertionError, match=f"there are data in {below}"):
+        prepare(replica, donors=address)
+    assert (below / "mysql").is_dir()
+
+
+def test_a_master_whose_last_transaction_has_another_server_id_gives_copies(databases: Databases) -> None:
+    """As that of an adopted StatefulSet. Until its first write each copy was made, and then thrown away."""
+    made = ReplicatedSet(databases(2), copies=False)
+    master, new = made.databases
+    master.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "SET server_id = 100", "INSERT INTO app.t VALUES (1, 1)")
+    made.promote(0)
+    new.kill()
+    shutil.rmtree(new.data)  # as of a --datadir below the volume's root
+    with donor(master) as address:
+        assert "the copy is in place" in prepare(new, donors=address)
+    new.start()
+    made.settle()
+    master.sql("INSERT INTO app.t VALUES (2, 1)")
+    wait_until(lambda: new.ids() == {1, 2})
+
+
+def test_the_one_start_of_a_replaced_master_is_not_used_up_by_a_kill(databases: Databases, tmp_path: Path) -> None:
+    made = started(databases, 2)
+    old, new = made.databases
+    new.sql("STOP SLAVE IO_THREAD")
+    with Writer(old.port):
+        wait_until(lambda: made.look(0).waits_s)
+        old.kill()
+    made.gone = {0}
+    made.promote(1)
+    with spoiled(tmp_path, "mariadbd", "kill -KILL $$"), pytest.raises(AssertionError, match="was killed"):
+        prepare(old, replaced=made.record.replaced[0])
+    prepare(old, replaced=made.record.replaced[0])
+    old.start()
+    made.gone = set()
+    made.settle()
+    assert old.ids() == new.ids()

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 from collections.abc import Callable
+from typing import Any
 
 import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
-from hamgr_agents.replication import steps
+from hamgr_agents.replication import steps, tending
 from hamgr_agents.replication.promotion import Refused, note_events
+from hamgr_agents.replication.settings import INIT_FILE
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
 
@@ -195,3 +198,43 @@ def test_an_event_that_was_disabled_stays_so_on_the_next_master(databases: Datab
     made.gone = {1}
     made.promote(0)
     assert enabled(first) == {"b"}
+
+
+def test_a_replica_that_follows_again_while_it_is_being_disarmed_stays_armed(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made = started(databases, 3)
+    master, other, late = made.databases
+    late.kill()
+    made.gone = {2}
+    begun_before = made.group(0)
+    have_everything = tending._have_everything
+
+    def meanwhile(*arguments: Any) -> None:
+        if made.gone:
+            late.start()
+            made.gone = set()
+            made.tend(2)
+        have_everything(*arguments)
+
+    monkeypatch.setattr(tending, "_have_everything", meanwhile)
+    tend_master(begun_before, made.since)
+    wait_until(lambda: made.look(2).acknowledges)
+    other.sql("STOP SLAVE IO_THREAD")
+    master.sql(INSERTS[0])
+    master.kill()
+    late.kill()
+    made.gone = {0, 2}
+    with pytest.raises(Refused, match="db:1 is not promoted"):
+        made.promote(1)
+
+
+def test_no_set_begins_whose_data_are_elsewhere_than_hamgr_looks_for_them(databases: Databases) -> None:
+    """By `datadir` in my.cnf. Each disk would be taken for an empty one, and be filled with a copy."""
+    made = ReplicatedSet(databases(1))
+    (master,) = made.databases
+    master.kill()
+    shutil.copy(master.data / INIT_FILE, master.home)
+    master.start(f"--init-file={master.home}/{INIT_FILE}")
+    with pytest.raises(Refused, match=f"its data are in {master.data}, not in {master.home}: .* --datadir"):
+        made.promote(0)

@@ -186,6 +186,14 @@ def test_a_master_on_a_snapshot_is_the_master_no_more(databases: Databases) -> N
     written(made, 0)
     more = _back_to(made.databases[0], lambda: written(made, 0, first=1_000_000))
     made.disks[0] = "another"
+    wait_until(lambda: (now := made.look(1).replication) is not None and now.io == "No")  # it has asked for too much
+    state = made.tend(1)  # it was kept out for what it has more, and so never asked
+    assert (state.told, state.fit, state.broken, bool(state.apart)) == (
+        "the master has another disk",
+        True,
+        False,
+        False,
+    )
     with pytest.raises(Refused, match=r"db:0 lacks \d+ transactions: promoting db:1 instead") as refused:
         made.promote(0)
     assert refused.value.better == 1

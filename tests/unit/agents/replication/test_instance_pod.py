@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from hamgr_agents.pod_template import ANNOTATION_DONORS, ANNOTATION_TEMPLATE, TemplateError, render
-from hamgr_agents.replication.instance_pod import PREPARE, Account, Instance, Server, with_instance
+from hamgr_agents.replication.instance_pod import PREPARE, Account, Instance, Server, data_claim, with_instance
 
 SERVER = Server(Account("root", "db", "root-password"), Account("hamgr_replica", "db", "replica-password"))
 TEMPLATE: dict[str, Any] = {
@@ -91,3 +91,49 @@ def test_certificates_are_mounted_where_the_server_and_both_scripts_look() -> No
     plain = with_instance(TEMPLATE, Instance(1), SERVER)["spec"]
     assert "ssl" not in str(plain["containers"][0]["args"])
     assert environment(plain["initContainers"][0])["HAMGR_TLS"] == ""
+
+
+def with_disks(*paths: str, **more: Any) -> dict[str, Any]:
+    """A template with a claim at each of these paths, called as the last word of it."""
+    names = {path: path.rstrip("/").rpartition("/")[2] for path in paths}
+    mounts = [{"name": name, "mountPath": path} for path, name in names.items()]
+    volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names.values()]
+    return {"spec": {"containers": [{"name": "db", "volumeMounts": mounts, **more}], "volumes": volumes}}
+
+
+@pytest.mark.parametrize(
+    ("template", "directory", "claim"),
+    [
+        (with_disks("/data"), "/data", "data"),
+        (with_disks("/backup", "/var/lib/mysql/"), "/var/lib/mysql", "mysql"),
+        (with_disks("/var/lib/mysql", args=["--datadir=/var/lib/mysql/data/"]), "/var/lib/mysql/data", "mysql"),
+        (with_disks("/srv", "/srv/db", command=["mariadbd", "--datadir", "/srv/db/a"]), "/srv/db/a", "db"),
+    ],
+)
+def test_the_data_are_where_the_server_has_them(template: dict[str, Any], directory: str, claim: str) -> None:
+    """It was the first claim's root, whatever was there: that was emptied for a copy."""
+    spec = with_instance(template, Instance(1), SERVER)["spec"]
+    assert environment(spec["initContainers"][0])["HAMGR_DATA"] == directory
+    assert data_claim(template["spec"], "") == data_claim(spec, "") == claim
+
+
+@pytest.mark.parametrize(
+    ("template", "why"),
+    [
+        (with_disks("/backup", "/data"), "mounts several claims"),
+        (with_disks("/data", args=["--datadir=/data2"]), "/data2, which is on no claim"),
+        (with_disks("/data", args=["--datadir=/data/$(NAME)"]), "without variables"),
+    ],
+)
+def test_nobody_guesses_where_the_data_are(template: dict[str, Any], why: str) -> None:
+    with pytest.raises(TemplateError, match=why):
+        with_instance(template, Instance(1), SERVER)
+
+
+def test_the_server_that_prepares_the_data_has_the_templates_options() -> None:
+    """With another page size, or without its keys, it cannot open them."""
+    size = {"name": "SIZE", "value": "8k"}
+    template = with_disks("/data", args=["mariadbd", "--innodb-page-size=$(SIZE)"], env=[size])
+    (prepare,) = with_instance(template, Instance(1), SERVER)["spec"]["initContainers"]
+    assert prepare["command"][3:6] == [PREPARE, "--innodb-page-size=$(SIZE)", "--server-id=2"]
+    assert size in prepare["env"]
