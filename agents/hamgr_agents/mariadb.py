@@ -126,7 +126,7 @@ class MariaDbAgent(PodAgent):
             password = self.password(ctx, pod)
         except (KubeError, KeyError, ValueError) as error:
             return Answer(remark=f"{where} is not asked in SQL: {_sentence(error)}")
-        login = self.login(ctx, address_of(pod), password)
+        login = self.login(ctx, pod, password)
         try:
             with Session(login) as session:
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
@@ -164,7 +164,7 @@ class MariaDbAgent(PodAgent):
         except (KubeError, KeyError, ValueError):
             password = ""  # a server that refuses it is not silent
         try:
-            with Session(self.login(ctx, address_of(pod), password)) as session:
+            with Session(self.login(ctx, pod, password)) as session:
                 return bool(session.one(f"SELECT {STARVING}"))
         except (pymysql.MySQLError, OSError) as error:
             return is_silence(error)
@@ -191,10 +191,10 @@ class MariaDbAgent(PodAgent):
             return Answer(trouble=f"{where} does not answer: {error}")
         return Answer(heard=True)
 
-    def login(self, ctx: ActionContext, address: str, password: str) -> Login:
-        """How the server at an address is asked."""
+    def login(self, ctx: ActionContext, pod: Obj, password: str) -> Login:
+        """How the server in a pod is asked."""
         return Login(
-            host=address,
+            host=address_of(pod),
             port=port_of(ctx),
             user=ctx.text("user"),
             password=password,

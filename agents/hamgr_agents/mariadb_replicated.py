@@ -7,6 +7,7 @@ that is the master on record, make it writable, each behind the leader's gate.
 
 from __future__ import annotations
 
+import hashlib
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -59,6 +60,7 @@ from hamgr_agents.replication.instance_pod import (
     Account,
     Instance,
     Server,
+    certificates_of,
     data_claim,
     with_instance,
 )
@@ -82,7 +84,11 @@ _HOUR_S = 3600.0
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
 
 _SET_PARAMETERS = (
-    Parameter("replica_user", "Account by which replicas log in at the master", default="hamgr_replica"),
+    Parameter(
+        "replica_user",
+        "Account by which replicas log in at the master. No two sets may have the same one with the same password. "
+        "Default: hamgr_replica_ and eight digits of a hash of cluster, namespace and resource.",
+    ),
     Parameter("replica_secret", "Secret with its password", required=True),
     Parameter("replica_secret_key", "Key of that password in the Secret", default="password"),
     Parameter(
@@ -260,7 +266,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         admin = named or secret_behind(template, PASSWORD_VARIABLES) or ("", "")
         server = Server(
             admin=Account(ctx.text("user"), *admin),
-            replica=Account(ctx.text("replica_user"), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
+            replica=Account(_replica_user(ctx), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
             port=port_of(ctx),
             copy_port=_copy_port(ctx),
             log=ctx.text("log_bin"),
@@ -422,7 +428,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 state = tend_master(group, self._since)
                 with writing(login, group.admit, TURN_S) as session:
                     account, password = group.terms.account, group.terms.password
-                    keep_replica_account(session, account, password, tls=bool(group.terms.ca))
+                    keep_replica_account(session, account, password, tls=group.all_have_tls())
                     note_events(group, session, seen)
                 self._tell_events(ctx, group)
                 writes = state.writes or (
@@ -484,7 +490,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
         """Raises as `secret_value`."""
-        plain, secret = Sidecar(address_of(pod), _copy_port(ctx), key), ctx.text("tls_secret")
+        plain, secret = Sidecar(address_of(pod), _copy_port(ctx), key), certificates_of(pod)
         if not secret:
             return plain
         ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
@@ -583,13 +589,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         active = {peer.number for peer in ctx.peers if peer.role != STOPPED} | {ctx.number or 0}
         secret = self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
         terms = Terms(
-            account=ctx.text("replica_user"),
+            account=_replica_user(ctx),
             password=secret,
             degrade=ctx.text("on_replica_loss") == "degrade",
             patience_s=ctx.seconds("replica_patience"),
             lag_s=ctx.seconds("max_lag"),
             events=ctx.flag("events"),
-            ca=f"{CERTIFICATES}/ca.crt" if ctx.text("tls_secret") else "",
+            ca=f"{CERTIFICATES}/ca.crt" if any(map(certificates_of, self._running(ctx, ctx.number or 0))) else "",
         )
         return Group(
             me=ctx.number or 0,
@@ -607,7 +613,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Raises Away."""
         for pod in self._running(ctx, number):
             try:
-                return self.login(ctx, address_of(pod), self.password(ctx, pod))
+                return self.login(ctx, pod, self.password(ctx, pod))
             except (KubeError, KeyError, ValueError) as error:
                 raise Away(f"{name} cannot be asked: {said(error)}") from error
         raise NoPod(f"{name} has no pod with an address")
@@ -630,11 +636,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if address_of(pod) and not has_ended(pod) and not is_terminating(pod):
                 yield pod
 
-    def login(self, ctx: ActionContext, address: str, password: str) -> Login:
-        """Raises as `secret_value`."""
-        secret = ctx.text("tls_secret")
+    def login(self, ctx: ActionContext, pod: Obj, password: str) -> Login:
+        """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
+        secret = certificates_of(pod)
         ca = self.secret_value(ctx, secret, "ca.crt") if secret else ""
-        return replace(super().login(ctx, address, password), ca=ca)
+        return replace(super().login(ctx, pod, password), ca=ca)
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """As it was in the last seconds: a set asks each second."""
@@ -697,6 +703,13 @@ def _replaced_by(pod: Obj) -> str:
     prepares = (each for each in pod["spec"].get("initContainers") or [] if each["name"] == PREPARE)
     variables = {each["name"]: each.get("value") for container in prepares for each in container.get("env") or []}
     return variables.get(REPLACED) or ""
+
+
+def _replica_user(ctx: ActionContext) -> str:
+    """One for each set: a replica goes on calling its dead master's address, which another set's may get. Let in there,
+    it would acknowledge what is none of its own."""
+    ours = hashlib.sha256(f"{ctx.cluster}/{ctx.text('namespace')}/{ctx.resource}".encode()).hexdigest()
+    return ctx.text("replica_user") or f"hamgr_replica_{ours[:8]}"
 
 
 def _copy_port(ctx: ActionContext) -> int:

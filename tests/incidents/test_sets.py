@@ -7,6 +7,7 @@ has the same rows. The outages are printed, not asserted: docs/performance.md ha
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import time
@@ -16,12 +17,13 @@ from typing import Any
 
 import pymysql
 import pytest
+import trustme
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running
 from hamgr_sandbox.demo.cluster import NAMESPACE, NotInTime
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
-from hamgr_sandbox.examples import REPLICATED, REPLICATED_THREE
+from hamgr_sandbox.examples import EXAMPLES, REPLICATED, REPLICATED_THREE
 from hamgr_sandbox.node.containers import kill_container, known_containers
 from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
@@ -35,6 +37,7 @@ LAG_S = 60
 AWAY_S = 60.0
 FILLER = "demo.filler"
 FILLER_MB = 200
+FOLLOWERS = "information_schema.processlist WHERE command = 'Binlog Dump'"
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,10 +255,9 @@ def _started_by_the_kubelet(stage: SetCluster) -> None:
 
 
 def _wrong_password(stage: SetCluster) -> None:
-    stage.ask("SET PASSWORD FOR hamgr_replica = PASSWORD('wrong')", master=True)
-    for (thread,) in stage.ask(
-        "SELECT id FROM information_schema.processlist WHERE user = 'hamgr_replica'", master=True
-    ):
+    followers = stage.ask(f"SELECT id, user FROM {FOLLOWERS}", master=True)
+    stage.ask(f"SET PASSWORD FOR {followers[0][1]} = PASSWORD('wrong')", master=True)
+    for thread, _ in followers:
         stage.ask(f"KILL CONNECTION {thread}", master=True)
 
 
@@ -296,16 +298,45 @@ def _large_copy(stage: SetCluster) -> None:
 
 def _new_template(stage: SetCluster) -> None:
     """As a new image is rolled out: each instance is restarted."""
-    before = {uid_of(pod) for pod in [stage.instance(master=True), *stage.replicas()]}
     path = f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/mariadb"
     stage.request("patch", path, {"spec": {"template": {"metadata": {"annotations": {"rolled-out": "now"}}}}})
-    stage.order("restart", "mariadb-set")
+    _roll(stage, "restart", "mariadb-set")
+
+
+def _tls_on(stage: SetCluster) -> None:
+    """For a while one instance has it and another one has not."""
+    authority = trustme.CA()
+    issued = authority.issue_cert("mariadb")
+    pems = {"ca.crt": authority.cert_pem, "tls.crt": issued.cert_chain_pems[0], "tls.key": issued.private_key_pem}
+    secret = {"metadata": {"name": "tls"}, "stringData": {name: pem.bytes().decode() for name, pem in pems.items()}}
+    stage.request("post", f"/api/v1/namespaces/{NAMESPACE}/secrets", secret)
+    file, plain = stage.sandbox.layout.root / "with-tls.yaml", (EXAMPLES / REPLICATED.cluster_file).read_text()
+    file.write_text(re.sub(r"( +)replica_secret:", r"\1tls_secret: tls\n\g<0>", plain))
+    _roll(stage, "apply", "--yes", "-f", str(file))
+    stage.wait(lambda: _requires_tls(stage), 30, "the replicas' account to require TLS")
+
+
+def _tls_off(stage: SetCluster) -> None:
+    assert _requires_tls(stage), "this incident follows the one that switches TLS on"
+    _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
+    assert not _requires_tls(stage)
+
+
+def _requires_tls(stage: SetCluster) -> bool:
+    asked = f"SELECT 1 FROM mysql.user WHERE ssl_type = 'ANY' AND user IN (SELECT user FROM {FOLLOWERS})"
+    return bool(stage.ask(asked, master=True))
+
+
+def _roll(stage: SetCluster, *order: str) -> None:
+    """Give an order by which each instance is restarted, and wait for that."""
+    before = {uid_of(pod) for pod in [stage.instance(master=True), *stage.replicas()]}
+    stage.order(*order)
 
     def done() -> bool:
         now = {uid_of(pod) for pod in stage.pods() if is_ready(pod)}  # for a moment none of them is the master
         return len(now) == len(before) and not now & before
 
-    stage.wait(lambda: stage.quiet() and done(), 200, "each instance to have the new template")
+    stage.wait(lambda: stage.quiet() and done(), 200, "each instance to be restarted")
 
 
 _ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
@@ -330,6 +361,8 @@ PAIR = (
     Incident("role wanted on a replica that lags", _role_wanted_on_a_lagging_replica, stays=True),
     Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
     Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
+    Incident("TLS switched on", _tls_on, stays=False),
+    Incident("TLS switched off", _tls_off, stays=False),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),

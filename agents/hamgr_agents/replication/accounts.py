@@ -11,7 +11,7 @@ _ACCESS_DENIED = (1045, 1698)
 
 def keep_replica_account(master: Session, account: str, password: str, *, tls: bool = False) -> None:
     """Have replicas log in with this password: the account is made where it is missing, and gets a password that has
-    changed in its Secret. tls: what is made or changed here logs in by TLS alone.
+    changed in its Secret. tls: whether it is to log in by TLS alone.
 
     Not in the binary log: it would wait for an acknowledgement of the replicas that need it to log in, and hold up what
     else hamgr has to write. Who is promoted later looks after the account of its own.
@@ -21,9 +21,12 @@ def keep_replica_account(master: Session, account: str, password: str, *, tls: b
     import pymysql
 
     own: Login = replace(master.login, user=account, password=password)
+    logs_in = False
     try:
-        Session(own).close()
-        return
+        with Session(own) as session:
+            logs_in = True
+            if tls == any("REQUIRE SSL" in str(grant) for (grant,) in session.rows("SHOW GRANTS")):
+                return
     except pymysql.MySQLError as error:
         if error.args[:1] not in [(code,) for code in _ACCESS_DENIED]:
             raise
@@ -33,7 +36,12 @@ def keep_replica_account(master: Session, account: str, password: str, *, tls: b
             master.run(f"ALTER USER %s@'%%' IDENTIFIED BY %s REQUIRE {'SSL' if tls else 'NONE'}", account, password)
             master.run("GRANT REPLICATION SLAVE ON *.* TO %s@'%%'", account)
     except pymysql.MySQLError as error:
-        raise PermissionError(
-            f"account {account} cannot log in with the password of its Secret, and {master.login.user} may not change "
-            f"that ({error.args[-1]}): give it that password on the master, and REPLICATION SLAVE"
-        ) from error
+        barred = f"{master.login.user} may not change that ({error.args[-1]})"
+        if not logs_in:
+            raise PermissionError(
+                f"account {account} cannot log in with the password of its Secret, and {barred}: give it that password "
+                "on the master, and REPLICATION SLAVE"
+            ) from error
+        if not tls:
+            told = f"account {account} requires TLS, which some instance has not, and {barred}: give it REQUIRE NONE"
+            raise PermissionError(told) from error

@@ -1,5 +1,5 @@
 # Runs beside the server of an instance and gives other instances a copy of its data, when they know the password.
-# For hamgr it keeps the divergence ledger (sidecar.py). HAMGR_LOG: base name of the binary log.
+# For hamgr it keeps the divergence ledger (sidecar.py). HAMGR_LOG: base name of the binary log; HAMGR_SET: whose data these are.
 # Variables: HAMGR_DATA (the data directory), HAMGR_PASSWORDS (files with the password, `replica`, and with that of
 # HAMGR_USER, `admin`: they change with their Secrets), HAMGR_LISTEN (port), HAMGR_HOST, HAMGR_PORT and HAMGR_USER (how the
 # server is asked), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
@@ -14,7 +14,7 @@ password() { # with the line's end that it may have; and a mark behind that, or 
     printf .
 }
 key=$(password replica)
-nonce=$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
+nonce=${HAMGR_SET:-}/$(od -An -N24 -tx1 /dev/urandom | tr -d ' \n')
 printf '%s\n' "$nonce"
 read -r answer asked name state
 if [ "$answer" != "$(printf %s "$nonce${key%.}$nonce" | sha256sum | cut -d' ' -f1)" ]; then
@@ -55,6 +55,8 @@ MYSQL_PWD=$(password admin)
 export MYSQL_PWD="${MYSQL_PWD%.}"
 set -- --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER"
 mariadb "$@" --batch --skip-column-names --execute='SELECT @@gtid_binlog_state'
+# The official image's healthcheck.sh logs in by this file, which belongs to the accounts and is in no backup.
+printf '%s\n' "$(base64 -w0 "$HAMGR_DATA/.my-healthcheck.cnf" 2>/dev/null)"
 exec mariadb-backup --no-defaults --backup --stream=mbstream "$@" --datadir="$HAMGR_DATA" --target-dir="$HAMGR_RUN/copy"
 END
 export HAMGR_RUN="$run"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -34,7 +35,8 @@ class Terms:
     """What the operator has chosen for a set, and the account by which its replicas log in at the master.
 
     degrade: whether the master may go on alone when no replica acknowledges for ``patience_s``. lag_s: a replica
-    further behind neither serves reads nor is promoted by choice.
+    further behind neither serves reads nor is promoted by choice. ca: the authority's file in this instance's pod;
+    empty: it has no TLS.
     """
 
     account: str
@@ -102,7 +104,15 @@ class Group:
     def source(self, number: int) -> Source:
         """How a replica follows that instance. Raises Away."""
         at = self.locate(number)
-        return Source(at.host, at.port, self.terms.account, self.terms.password, self.terms.ca)
+        return Source(at.host, at.port, self.terms.account, self.terms.password, self.terms.ca if at.ca else "")
+
+    def all_have_tls(self) -> bool:
+        """Whether all instances that run do: while it is switched on or off, one after the other has it."""
+        found = []
+        for number in self.names:
+            with suppress(Away):
+                found.append(self.locate(number).ca)
+        return bool(self.terms.ca) and all(found)
 
     def others(self) -> list[int]:
         """The numbers of all but this one that may run somewhere."""

@@ -30,6 +30,7 @@ CERTIFICATES = "/etc/hamgr-tls"
 _TLS_VOLUME = "hamgr-tls"
 _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
 _USUAL_DATA = PurePosixPath("/var/lib/mysql")
+_BEFORE_OPTIONS = ("--", "mariadbd", "mysqld")
 _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
 
 
@@ -89,6 +90,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     variables = [
         {"name": "HAMGR_DATA", "value": data},
         {"name": "HAMGR_LOG", "value": server.log},
+        {"name": "HAMGR_SET", "value": server.replica.user},
         {"name": "HAMGR_HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},
         {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
         {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
@@ -97,7 +99,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         **common,
         "name": PREPARE,
         "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *_options(main)],
-        **({"envFrom": main["envFrom"]} if "envFrom" in main else {}),
+        **{key: main[key] for key in ("envFrom", "resources") if key in main},
         "env": [
             *(main.get("env") or []),  # which the options may name
             *variables,
@@ -139,6 +141,12 @@ def data_claim(spec: Mapping[str, Any], container: str) -> str:
     return _data(spec, _container(spec, container))[1]
 
 
+def certificates_of(pod: Mapping[str, Any]) -> str:
+    """The Secret with the certificates of an instance's pod; empty: it has none."""
+    volumes = pod["spec"].get("volumes") or []
+    return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == _TLS_VOLUME), "")
+
+
 def certificate_arguments(folder: str) -> tuple[str, ...]:
     """Arguments of a server whose certificates are in this folder."""
     files = {"ssl-ca": "ca.crt", "ssl-cert": "tls.crt", "ssl-key": "tls.key"}
@@ -156,8 +164,9 @@ def _refuse_init_file(main: Obj) -> None:
 
 
 def _mount_certificates(spec: Obj, main: Obj, secret: str) -> None:
-    """Into the server's container, and so into the others, which have its mounts."""
-    volume = {"name": _TLS_VOLUME, "secret": {"secretName": secret, "defaultMode": 0o440}}
+    """Into the server's container, and so into the others, which have its mounts. For all to read: an entry
+    point that becomes the user mysql gives up the pod's fsGroup."""
+    volume = {"name": _TLS_VOLUME, "secret": {"secretName": secret, "defaultMode": 0o444}}
     spec["volumes"] = [*(spec.get("volumes") or []), volume]
     mount = {"name": _TLS_VOLUME, "mountPath": CERTIFICATES, "readOnly": True}
     main["volumeMounts"] = [*(main.get("volumeMounts") or []), mount]
@@ -189,9 +198,10 @@ def _container(spec: Mapping[str, Any], name: str) -> Obj:
 
 
 def _options(container: Mapping[str, Any]) -> list[str]:
-    """What a container gives its server: all from the first long option on."""
-    words = (str(word) for part in ("command", "args") for word in container.get(part) or [])
-    return list(dropwhile(lambda word: not word.startswith("--"), words))
+    """What a container gives its server: all from the first long option on, after whatever wraps it (`tini --`)."""
+    words = [str(word) for part in ("command", "args") for word in container.get(part) or []]
+    wrapper = max((at + 1 for at, word in enumerate(words) if word in _BEFORE_OPTIONS), default=0)
+    return list(dropwhile(lambda word: not word.startswith("--"), words[wrapper:]))
 
 
 def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, str]:

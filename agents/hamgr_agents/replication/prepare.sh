@@ -2,7 +2,8 @@
 # container alone. Arguments: those of the server. Variables: HAMGR_DATA (the data directory), HAMGR_LOG (base name of
 # the binary log), HAMGR_REPLACED (the failover by which this instance ceased to be the master, TERM@POSITION),
 # HAMGR_SEED (why the data is to be replaced by a copy: a name, empty for new volumes alone), HAMGR_DONORS (who gives one,
-# HOST:PORT ...), HAMGR_KEY (their password), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
+# HOST:PORT ...), HAMGR_SET and HAMGR_KEY (their set's name and password),
+# HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
 # HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
 # server's init file, and its text).
 set -eu
@@ -33,7 +34,7 @@ once() { # start the server for the statements of a file, the last of which ends
     owned "$run" "$data"
     file=$1
     shift
-    set -- "$@" --datadir="$data" --skip-networking --socket="$run/s" --pid-file="$run/pid" --init-file="$file"
+    set -- "$@" --datadir="$data" --skip-networking --socket="$run/s" --pid-file="$run/pid" --init-file="$file" --skip-log-error
     [ "$(id -u)" != 0 ] || set -- "$@" --user=mysql
     redo=$(wc -c 2>/dev/null <"$data/ib_logfile0") || redo=0 # an entry point may have set its size: not to be resized here
     [ "$redo" -lt 4194304 ] || set -- "$@" --innodb-log-file-size="$redo"
@@ -124,9 +125,12 @@ receive() { # receive HOST:PORT
     mkdir "$incoming"
     cat >"$run/receive" <<'END'
 read -r nonce
+case $nonce in "${HAMGR_SET:-}"/*) ;; *) exit 1 ;; esac # the address may be another set's by now
 printf '%s\n' "$(printf %s "$nonce$HAMGR_KEY$nonce" | sha256sum | cut -d' ' -f1)"
 read -r state
 printf '%s\n' "$state" >"$HAMGR_DATA/hamgr-incoming/hamgr-state"
+read -r probe
+[ -z "$probe" ] || (umask 077 && printf %s "$probe" | base64 -d >"$HAMGR_DATA/hamgr-incoming/.my-healthcheck.cnf")
 exec mbstream -x -C "$HAMGR_DATA/hamgr-incoming"
 END
     say "receiving a copy from $1"

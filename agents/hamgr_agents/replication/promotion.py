@@ -242,7 +242,7 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
         stopped.result()
     if not group.terms.degrade:  # writes will wait for replicas: have them log in at once
         with suppress(PermissionError):  # the next monitor tells that
-            keep_replica_account(session, group.terms.account, group.terms.password, tls=bool(group.terms.ca))
+            keep_replica_account(session, group.terms.account, group.terms.password, tls=group.all_have_tls())
     open_for_writes(session, waits=not group.terms.degrade, events=group.terms.events, disabled=record.disabled_events)
 
 

@@ -431,3 +431,15 @@ def test_the_one_start_of_a_replaced_master_is_not_used_up_by_a_kill(databases: 
     made.gone = set()
     made.settle()
     assert old.ids() == new.ids()
+
+
+def test_a_copy_comes_from_the_own_set_and_with_what_the_images_probe_needs(databases: Databases) -> None:
+    master, new = started(databases, 2).databases
+    new.kill()
+    probe = "[mariadb-client]\nuser=healthcheck\npassword=a\\b 'c'\n"
+    (master.data / ".my-healthcheck.cnf").write_text(probe)
+    with donor(master) as address:
+        with pytest.raises(AssertionError, match="nobody gives a copy"):
+            prepare(new, donors=address, seed="1", set="another")
+        prepare(new, donors=address, seed="1")
+    assert (new.data / ".my-healthcheck.cnf").read_text() == probe

@@ -242,3 +242,11 @@ def test_a_statefulset_that_deletes_its_claims_is_refused_also_when_it_is_scaled
     with pytest.raises(TemplateError, match="whenScaled to Retain"):
         ReplicatedMariaDbAgent().wanted(ctx)
     assert PodAgent().wanted(ctx), "a clone of plain pods has no record, and would never fail over"
+
+
+def test_each_set_has_an_account_of_its_own_for_its_replicas() -> None:
+    """With one for all, a replica was let in by another set's master that had got the address of its own."""
+    ctx = context(Record(master=0), MASTER)
+    elsewhere = replace(ctx, params={**ctx.params, "namespace": "staging"})
+    sets = (ctx, elsewhere, replace(ctx, resource="other"), replace(ctx, cluster="other"))
+    assert len({mariadb_replicated._replica_user(each) for each in (*sets, replace(ctx, instance="db:0"))}) == len(sets)

@@ -83,7 +83,7 @@ def test_a_server_without_a_disk_of_its_own_is_refused() -> None:
 def test_certificates_are_mounted_where_the_server_and_both_scripts_look() -> None:
     made = with_instance(TEMPLATE, Instance(1), replace(SERVER, tls="mariadb-tls"))["spec"]
     volumes = {each["name"]: each for each in made["volumes"]}
-    assert volumes["hamgr-tls"]["secret"] == {"secretName": "mariadb-tls", "defaultMode": 0o440}
+    assert volumes["hamgr-tls"]["secret"] == {"secretName": "mariadb-tls", "defaultMode": 0o444}
     for container in (*made["containers"], *made["initContainers"]):
         assert {"name": "hamgr-tls", "mountPath": "/etc/hamgr-tls", "readOnly": True} in container["volumeMounts"]
     assert "--ssl-key=/etc/hamgr-tls/tls.key" in made["containers"][0]["args"]
@@ -137,3 +137,11 @@ def test_the_server_that_prepares_the_data_has_the_templates_options() -> None:
     (prepare,) = with_instance(template, Instance(1), SERVER)["spec"]["initContainers"]
     assert prepare["command"][3:6] == [PREPARE, "--innodb-page-size=$(SIZE)", "--server-id=2"]
     assert size in prepare["env"]
+
+
+@pytest.mark.parametrize(
+    "command", [["tini", "--", "docker-entrypoint.sh"], ["numactl", "--interleave=all", "mariadbd"]]
+)
+def test_what_wraps_the_server_is_no_option_of_it(command: list[str]) -> None:
+    (prepare,) = with_instance(with_disks("/data", command=command), Instance(1), SERVER)["spec"]["initContainers"]
+    assert prepare["command"][3:5] == [PREPARE, "--server-id=2"]
