@@ -184,8 +184,8 @@ def _play(stage: Stage) -> None:
     count = len(lost)
     if stage.leader() == stage.host:
         print("the host takes the leader with it")
-    began, wall = time.monotonic(), time.time()
-    stage.sandbox.crash(stage.host)
+    began = stage.sandbox.host(stage.host).crash()
+    wall = time.time() - (time.monotonic() - began)
 
     def back() -> list[float]:
         found = stage.running().items()

@@ -4,6 +4,7 @@ import fcntl
 import json
 import signal
 import uuid
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from urllib.parse import urlsplit
@@ -76,15 +77,16 @@ class Host(Machine):
         self._layout.disks.mkdir(exist_ok=True)
         self._layout.mounts(self.name).write_text("")
 
-    def crash(self) -> None:
+    def crash(self) -> float:
         """Pull the plug: everything on it ends at the same instant, and what its disks had not synced is gone.
 
         The disks stay attached, as a cloud's do. Without root the processes die one after another within milliseconds,
-        and nothing unsynced is lost. Idempotent.
+        and nothing unsynced is lost. Idempotent. Returns that instant in monotonic seconds: with many disks the node
+        serves on for a while, until they are ready for it.
         """
         with self._power():
-            if process := self.process():
-                self._switch_off(process)
+            process = self.process()
+            return self._switch_off(process) if process else time.monotonic()
 
     @contextmanager
     def _power(self) -> Iterator[None]:
@@ -93,15 +95,17 @@ class Host(Machine):
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
 
-    def _switch_off(self, process: ProcessId) -> None:
+    def _switch_off(self, process: ProcessId) -> float:
         disks = DiskStore(self._layout.disks)
         with disks.pinned(self.name):
             self._pull_the_plug(process)
+            pulled_at = time.monotonic()
             disks.release_stalled(self.name)
             process.wait_gone(_DEATH_TIMEOUT_S)
             disks.lose_unsynced(self.name)
         if self._network:
             self._network.remove_node(self.number)
+        return pulled_at
 
     def _pull_the_plug(self, process: ProcessId) -> None:
         if self._record.loopback:

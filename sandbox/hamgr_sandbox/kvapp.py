@@ -15,12 +15,15 @@ Commands are lines: ``PING``, ``SET key value``, ``GET key``, ``KEYS``, ``DUMP``
 from __future__ import annotations
 
 import argparse
-import asyncio
+import contextlib
 import fcntl
 import json
 import os
 import signal
+import socket
 import sys
+import threading
+import time
 import zlib
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, field
@@ -29,6 +32,7 @@ from pathlib import Path
 LOG_NAME = "kv.log"
 _LINE_LIMIT = 1 << 20
 _LAST_WORDS_S = 0.05
+_ENDS = (signal.SIGTERM, signal.SIGINT)
 EX_OK, EX_FOUND, EX_USAGE, EX_NOINPUT, EX_STORAGE = 0, 1, 64, 66, 74
 
 
@@ -155,92 +159,73 @@ class Log:
 # The server
 
 
-@dataclass
-class _Write:
-    key: str
-    value: str
-    done: asyncio.Future[int]
-
-
 class Server:
-    """Serves one log. Writes that arrive together are synced together."""
+    """Serves one log, in a thread for each client. To import asyncio would double the time of its start."""
 
     def __init__(self, log: Log, uid: str, node: str) -> None:
         self._log = log
         self._greeting = f"PONG {uid} {node}"
-        self._writes: asyncio.Queue[_Write] = asyncio.Queue()
+        self._writing = threading.Lock()
+        self.failure: Exception | None = None
+        """Of the storage: from then on nobody gets an answer that could be wrong."""
 
-    async def write_until_failure(self) -> Exception:
-        """Carry out writes until the storage fails; then nobody gets an answer that could be wrong."""
+    def accept(self, listening: socket.socket) -> None:
+        """Clients, for ever."""
         while True:
-            batch = [await self._writes.get()]
-            while not self._writes.empty():
-                batch.append(self._writes.get_nowait())
-            try:
-                numbers = await asyncio.to_thread(self._log.append, [("set", w.key, w.value) for w in batch])
-            except (OSError, SecondWriter) as error:
-                for write in batch:
-                    write.done.set_exception(error)
-                return error
-            for write, number in zip(batch, numbers, strict=True):
-                write.done.set_result(number)
+            with contextlib.suppress(ConnectionError):
+                threading.Thread(target=self._serve, args=listening.accept()[:1], daemon=True).start()
 
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """One client, until it leaves."""
-        try:
-            while line := await reader.readline():
-                for answer in await self._answer(line.decode(errors="replace").rstrip("\r\n")):
-                    writer.write(f"{answer}\n".encode())
-                await writer.drain()
-        except (OSError, ValueError):
-            pass  # the client left, or sent a line beyond all bounds
-        finally:
-            writer.close()
+    def _serve(self, client: socket.socket) -> None:
+        """One client, until it leaves or sends a line beyond all bounds."""
+        with client, client.makefile("rb") as lines, contextlib.suppress(OSError):
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while 0 < len(line := lines.readline(_LINE_LIMIT)) < _LINE_LIMIT:
+                answers = self._answer(line.decode(errors="replace").rstrip("\r\n"))
+                client.sendall("".join(f"{answer}\n" for answer in answers).encode())
 
-    async def _answer(self, line: str) -> list[str]:
+    def _answer(self, line: str) -> list[str]:
         command, _, rest = line.partition(" ")
         key, _, value = rest.partition(" ")
+        entries = self._log.entries
         match command.upper():
             case "PING":
                 return [self._greeting]
             case "SET" if key and value:
-                return [await self._set(key, value)]
+                return [self._set(key, value)]
             case "GET" if key:
-                entry = self._log.entries.get(key)
+                entry = entries.get(key)
                 return [f"VALUE {entry.seq} {entry.value}" if entry else "NONE"]
             case "KEYS":
-                return [*sorted(self._log.entries), "END"]
+                return [*sorted(entries.copy()), "END"]
             case "DUMP":
-                return [*(f"{name} {each.seq} {each.value}" for name, each in sorted(self._log.entries.items())), "END"]
+                return [*(f"{name} {each.seq} {each.value}" for name, each in sorted(entries.copy().items())), "END"]
         return ["ERR commands are PING, SET key value, GET key, KEYS, DUMP"]
 
-    async def _set(self, key: str, value: str) -> str:
-        done: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._writes.put_nowait(_Write(key, value, done))
-        try:
-            return f"OK {await done}"
-        except (OSError, SecondWriter) as error:
-            return f"ERR {error}"
+    def _set(self, key: str, value: str) -> str:
+        with self._writing:
+            try:
+                if self.failure is None:
+                    return f"OK {self._log.append([('set', key, value)])[0]}"
+            except (OSError, SecondWriter) as error:
+                self.failure = error
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGTERM)
+            return f"ERR {self.failure}"
 
 
-async def _run(directory: Path, address: str, port: int, uid: str, node: str) -> int:
+def _run(directory: Path, address: str, port: int, uid: str, node: str) -> int:
     server = Server(Log(directory, uid, node), uid, node)
-    asked_to_end = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, asked_to_end.set)
-    listening = await asyncio.start_server(server.serve, address, port, limit=_LINE_LIMIT)
-    actual = listening.sockets[0].getsockname()[1]
-    print(f"kvapp: pod {uid} on {node} serves {directory} on {address}:{actual}", flush=True)
-    writing = asyncio.create_task(server.write_until_failure())
-    ending = asyncio.create_task(asked_to_end.wait())
-    await asyncio.wait([writing, ending], return_when=asyncio.FIRST_COMPLETED)
-    listening.close()
-    if writing.done():
-        await asyncio.sleep(_LAST_WORDS_S)
-        print(f"kvapp: {directory}: {writing.result()}; ending", file=sys.stderr, flush=True)
-        return EX_STORAGE
-    writing.cancel()
-    return EX_OK
+    signal.pthread_sigmask(signal.SIG_BLOCK, _ENDS)
+    for number in _ENDS:  # the first process of a namespace gets no signal that it has no handler for
+        signal.signal(number, lambda *_: None)
+    listening = socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET)
+    print(f"kvapp: pod {uid} on {node} serves {directory} on {address}:{listening.getsockname()[1]}", flush=True)
+    threading.Thread(target=server.accept, args=(listening,), daemon=True).start()
+    signal.sigwait(_ENDS)
+    if server.failure is None:
+        return EX_OK
+    time.sleep(_LAST_WORDS_S)
+    print(f"kvapp: {directory}: {server.failure}; ending", file=sys.stderr, flush=True)
+    return EX_STORAGE
 
 
 # The judgment
@@ -362,7 +347,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     made.add_argument("--node", default=os.environ.get("HAMGR_NODE", "nowhere"))
     given = made.parse_args(arguments)
     try:
-        return asyncio.run(_run(given.data, given.address, given.port, given.uid, given.node))
+        return _run(given.data, given.address, given.port, given.uid, given.node)
     except (OSError, BadRecord, SecondWriter) as error:
         print(f"kvapp: {given.data}: {error}", file=sys.stderr)
         return EX_STORAGE

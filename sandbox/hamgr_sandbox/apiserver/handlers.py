@@ -60,6 +60,7 @@ def _warning_headers(options: WriteOptions) -> dict[str, str]:
     return {"Warning": ", ".join(f'299 - "{one}"' for one in quoted)}
 
 
+_MOST_ENCODED = 4096
 _APPLY_TYPES = ("application/apply-patch+yaml", "application/apply-patch+json")
 
 
@@ -79,6 +80,7 @@ class Handlers:
         self._stopping = stopping
         self._accounts_key = accounts_key
         self._audit = audit
+        self._encoded: dict[int, tuple[Obj, bytes]] = {}  # with the object itself, so that no other one gets its id
 
     # --- resources ----------------------------------------------------------------------------------------------------
 
@@ -141,13 +143,21 @@ class Handlers:
         if form.form == "table":
             include = request.query.get("includeObject", "")
             return answer(tables.table(target.kind, page.items, _list_metadata(page), form.version, include))
-        return answer(self._list(target.kind, page))
+        return self._list(target.kind, page)
 
-    @staticmethod
-    def _list(kind: Kind, page: Page) -> Obj:
-        metadata = _list_metadata(page)
-        items = [{key: value for key, value in obj.items() if key not in ("kind", "apiVersion")} for obj in page.items]
-        return {"kind": kind.list_kind, "apiVersion": kind.api_version, "metadata": metadata, "items": items}
+    def _list(self, kind: Kind, page: Page) -> web.Response:
+        head = dumps({"kind": kind.list_kind, "apiVersion": kind.api_version, "metadata": _list_metadata(page)})
+        body = b'%s,"items":[%s]}\n' % (head[:-1], b",".join(map(self._item, page.items)))
+        return web.Response(body=body, content_type="application/json")
+
+    def _item(self, obj: Obj) -> bytes:
+        """As it stands in a list. No object is changed in place, and most are listed again and again."""
+        if id(obj) not in self._encoded:
+            if len(self._encoded) >= _MOST_ENCODED:
+                self._encoded.clear()
+            item = {key: value for key, value in obj.items() if key not in ("kind", "apiVersion")}
+            self._encoded[id(obj)] = obj, dumps(item)
+        return self._encoded[id(obj)][1]
 
     async def _watch(self, request: web.Request, target: Target, form: Accepted) -> web.StreamResponse:
         query = request.query
@@ -218,7 +228,7 @@ class Handlers:
         if target.name:
             return answer(self.registry.delete(target.kind, target.namespace, target.name, how))
         page = self.registry.delete_collection(target.kind, list_options(request, target), how)
-        return answer(self._list(target.kind, page))
+        return self._list(target.kind, page)
 
     # --- subresources -------------------------------------------------------------------------------------------------
 

@@ -251,7 +251,7 @@ class Runtime:
 
     def _run_container(self, process: isolation.Process, output: int, report: int) -> None:
         try:
-            _begin_session(output)
+            _begin_group(output)
             if self._isolated:
                 isolation.enter_container(process, self._scratch)
             isolation.become(process, confined=self._isolated)
@@ -284,7 +284,7 @@ class Runtime:
         """In a child: enter the container, run the command in a child of its own, and exit with its code."""
         code = 126
         try:
-            _begin_session(output)
+            _begin_group(output)
             if self._isolated:
                 isolation.join_container(container)
             child = os.fork()
@@ -402,9 +402,13 @@ def _wait_for(child: int, timeout_s: float) -> int:
     return _exit_code(ended[1])
 
 
-def _begin_session(output: int) -> None:
-    """In a child: no terminal, no input, usual signals, and one pipe for output and complaints."""
-    os.setsid()
+def _begin_group(output: int) -> None:
+    """In a child: no input, usual signals, and one pipe for output and complaints.
+
+    It stays in the runtime's session: where the kernel shares the processors among sessions, all containers of a node
+    have one share beside its kubelet and hamgrd, as `kubepods` has.
+    """
+    os.setpgid(0, 0)
     _restore_signals()
     nothing = os.open("/dev/null", os.O_RDONLY)
     for target, source in ((0, nothing), (1, output), (2, output)):
