@@ -390,7 +390,8 @@ class PodAgent(Agent):
             return answer.trouble or ActionResult(Ocf.OK, answer.remark or answer.degraded)
         if judged.state in (PodState.BLOCKED, PodState.CRASHING, PodState.ENDED):
             return ActionResult(Ocf.ERR_GENERIC, judged.why)
-        if judged.state is PodState.STARTING and (rival := self._rival(ctx, pod)) is not None and not rival.leaving:
+        is_suspect = judged.state is PodState.STARTING and self._rival(ctx, pod, watched=True) is not None
+        if is_suspect and (rival := self._rival(ctx, pod)) is not None and not rival.leaving:
             return self._beside(name_of(pod), rival)
         return judged.why
 
@@ -400,15 +401,19 @@ class PodAgent(Agent):
         why = f"pod {name} may not start beside another user of its disk: {rival}"
         return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
 
-    def _rival(self, ctx: ActionContext, pod: Obj) -> Rival | None:
+    def _rival(self, ctx: ActionContext, pod: Obj, *, watched: bool = False) -> Rival | None:
         """A pod beside which this one must not run, as the API server has them now: it uses a single-writer claim of
         it, on whatever node. Somebody may create one right after the look: that is told under Warnings then.
+
+        watched: as the watch has told of them, which costs no request and allows nothing.
         """
         via, namespace = access(ctx), ctx.text("namespace")
         claims, attached = self._contested(ctx, pod)
         if not claims:
             return None
-        pods = [found for ns in {ns for ns, _ in claims} for found in via.kube.list(POD.collection(ns)).items]
+        pods: list[Obj] = []
+        for space in {space for space, _ in claims}:
+            pods += via.cache.list(POD, space) if watched else via.kube.list(POD.collection(space)).items
         own = [(namespace, name_of(pod))]
         found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached)
         return found[0] if found else None

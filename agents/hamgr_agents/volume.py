@@ -12,8 +12,10 @@ With ``snapshot_class`` a set's instance whose claim does not exist gets one, of
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import ClassVar
 
+from hamgr.batching import BatchedReads
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
@@ -48,6 +50,7 @@ from hamgr.kube.volumes import (
     attach_required,
     attachment_of,
     attachments,
+    attachments_among,
     create_attachment,
     delete_attachment,
     in_use,
@@ -75,6 +78,7 @@ from hamgr_agents.rivals import Rival, instances_on, rivals, twins
 from hamgr_agents.snapshots import discard_used, needs_steps, take_step, wanted_by, why_no_step
 
 _SEE_END_S = 0.1  # until our watch tells of an attachment's end that the API server has told already
+_TELL_S = 1.0  # for which a write to a Node waits for the one before it
 _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer causes no event here
 
 
@@ -119,9 +123,13 @@ class VolumeAgent(Agent):
 
     def __init__(self) -> None:
         self._without_snapshot: set[str] = set()  # UIDs of claims whose snapshot is known to be deleted
+        self._untold: list[tuple[str, Volume]] = []  # node and disk of the starts that are in `_tell_kubelet`
+        self._tellings = BatchedReads[list[Volume]](_TELL_S)
 
     def start(self, ctx: ActionContext) -> ActionResult:
         """Attach to the node; wait while another node is letting go, fail when one holds on."""
+
+        asked_for: set[Volume] = set()
 
         def step() -> ActionResult | Due | str:
             try:
@@ -138,7 +146,7 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.ERR_INSTALLED, unreachable)
             if doubled := twins(volume, access(ctx).cache.list(PV)):
                 return ActionResult(Ocf.ERR_CONFIGURED, _doubled(volume, doubled))
-            return self._step_towards_attached(ctx, volume)
+            return self._step_towards_attached(ctx, volume, asked_for)
 
         return settle(ctx, step, _disk_watch(ctx))
 
@@ -305,16 +313,22 @@ class VolumeAgent(Agent):
             return Await(wanted_by(ctx).waits(f"its volume is being made for node {selected}"))
         return needed
 
-    def _step_towards_attached(self, ctx: ActionContext, volume: Volume) -> ActionResult | Due | str:
-        kube = access(ctx).kube
+    def _step_towards_attached(
+        self, ctx: ActionContext, volume: Volume, asked_for: set[Volume]
+    ) -> ActionResult | Due | str:
+        """asked_for: what this start has had attached, having seen no other user of it."""
+        kube, cache = access(ctx).kube, access(ctx).cache
         found = attachments(kube, volume)
-        if (rival := self._rival(ctx, found)) is not None:
-            why = f"{volume.pv} has another user: {rival}"
-            return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
-        if not attach_required(kube, volume.driver):
-            return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
         elsewhere = next((a for a in found if a.node != ctx.node), None)
         here = next((a for a in found if a.node == ctx.node), None)
+        # While it waits for the driver, the watch tells whether to list all pods again.
+        waits = volume in asked_for and here is not None
+        may_have_rival = not waits or self._rival(ctx, found, cache.list(POD, ctx.text("namespace")))
+        if may_have_rival and (rival := self._rival(ctx, found, self._all_users(ctx))) is not None:
+            why = f"{volume.pv} has another user: {rival}"
+            return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
+        if not waits and not attach_required(kube, volume.driver):
+            return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
         if elsewhere is not None:
             holder = self._holder(ctx, elsewhere)
             if holder:
@@ -328,6 +342,7 @@ class VolumeAgent(Agent):
                 name = volume.attachment_name(ctx.node)
                 return Due(f"VolumeAttachment {name} has just gone, and its controller may not know that yet", rest_s)
             self._create(ctx, volume)
+            asked_for.add(volume)
         elif here.attached and not here.leaving:
             return self._tell_kubelet(ctx, volume)
         said = here.attach_error if here else ""
@@ -347,19 +362,31 @@ class VolumeAgent(Agent):
 
     def _tell_kubelet(self, ctx: ActionContext, volume: Volume) -> ActionResult | str:
         """Have the Node object say so, too: without a controller manager nobody else would, and no pod would start."""
-        node = _node(ctx)
-        here = [a for a in attachments(access(ctx).kube, volume) if a.node == ctx.node]  # after the node: it dates this
-        if not any(a.attached and not a.leaving for a in here):
-            return f"{volume.pv} is being detached from {ctx.node}"
-        if node is not None:
-            note_attached(access(ctx).kube, node, volume)
-        return ActionResult(Ocf.OK)
+        waits = (ctx.node, volume)
+        self._untold.append(waits)
+        try:
+            told = self._tellings.read(ctx.node, lambda: self._tell_of_all(ctx))
+        finally:
+            self._untold.remove(waits)
+        return ActionResult(Ocf.OK) if volume in told else f"{volume.pv} is being detached from {ctx.node}"
 
-    def _rival(self, ctx: ActionContext, found: list[Attachment]) -> Rival | None:
+    def _tell_of_all(self, ctx: ActionContext) -> list[Volume]:
+        """One write for all starts on the node that have come so far, each of which would make those of the others
+        fail. The disks that are attached there."""
+        kube, disks = access(ctx).kube, [disk for node, disk in tuple(self._untold) if node == ctx.node]
+        node = _node(ctx)
+        listed = kube.list(VOLUME_ATTACHMENT.collection()).items  # after the node: it dates this
+        here = [va for va in listed if (a := attachment_of(va)).node == ctx.node and a.attached and not a.leaving]
+        attached = [disk for disk in disks if attachments_among(here, disk)]
+        if node is not None:
+            note_attached(kube, node, *attached)
+        return attached
+
+    def _rival(self, ctx: ActionContext, found: list[Attachment], among: list[Obj]) -> Rival | None:
         """A pod that keeps this node from having the disk, whether it is attached to that pod's node or not: any but
         those of ours on this very node (which `pod` judges), and those that are told to go from where it is attached.
         """
-        pods = self._all_users(ctx)
+        pods = users_of_claim(among, ctx.text("namespace"), ctx.text("claim"))
         ours = instances_on(pods, ctx.cluster, ctx.node)
         elsewhere = {a.node for a in found} - {ctx.node}
         ours += [(namespace_of(pod), name_of(pod)) for pod in pods if node_of(pod) in elsewhere]  # `_holder` judges
@@ -465,7 +492,8 @@ def _disk_watch(ctx: ActionContext) -> Callable[[], object]:
 
     def seen() -> object:
         claim = cache.get(PVC, name, namespace) or {}
-        return claim, cache.revisions(VOLUME_ATTACHMENT, pv or str((claim.get("spec") or {}).get("volumeName")))
+        found = cache.indexed(VOLUME_ATTACHMENT, pv or str((claim.get("spec") or {}).get("volumeName")))
+        return claim, {replace(attachment_of(va), revision="") for va in found}  # its attacher's finalizer is no news
 
     return seen
 

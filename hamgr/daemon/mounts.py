@@ -22,13 +22,14 @@ from typing import Any, TypeAlias
 
 import structlog
 
+from hamgr.batching import BatchedReads
 from hamgr.daemon.selffence.find import processes_of
 from hamgr.kube.mounts import mounts_of, mounts_of_pod
 from hamgr.kube.volumes import Volume
 from hamgr.store.errors import LeaseLost, StoreError
 from hamgr.store.questions import ANSWERS, ASKS
 from hamgr.store.store import Leased, Store
-from hamgr.store.values import Change, Entry, Json
+from hamgr.store.values import Change, Entry, Json, Snapshot
 from hamgr.store.watch import Watch
 
 ASK_TTL_S = 60
@@ -76,6 +77,7 @@ class MountQuestions:
         self._clock = clock
         self._lock = threading.Lock()
         self._open: dict[tuple[str, Subject], _Question] = {}
+        self._reads = BatchedReads[Snapshot](FIRST_ANSWER_S)
 
     def unmounted(self, node: str, volume: Volume) -> bool | None:
         """True: the node's daemon has looked since this was first asked, and the volume is not mounted there.
@@ -101,7 +103,6 @@ class MountQuestions:
                 held = self._answer(question)
                 if held is not None or self._clock() >= deadline:
                     break
-                time.sleep(_POLL_S)
         except StoreError as error:
             log.info("mount_question_unanswered", node=node, subject=str(subject), error=str(error))
             return None
@@ -114,17 +115,23 @@ class MountQuestions:
             known = self._open.get((node, subject))
             if known is not None and self._clock() < known.expires:
                 return known, False
-            expires = self._clock() + ASK_TTL_S / 2
-            lease, _ = self._store.grant(ASK_TTL_S)
-            question = _Question(uuid.uuid4().hex, lease, expires)
-            self._store.transact(puts={f"{ASKS}{node}/{question.id}": Leased(_body(subject), lease)})
+        expires = self._clock() + ASK_TTL_S / 2
+        lease, _ = self._store.grant(ASK_TTL_S)
+        question = _Question(uuid.uuid4().hex, lease, expires)
+        self._store.transact(puts={f"{ASKS}{node}/{question.id}": Leased(_body(subject), lease)})
+        with self._lock:  # not while etcd writes: fifty starts ask at once
             self._open[(node, subject)] = question
-            return question, True
+        return question, True
 
     def _answer(self, question: _Question) -> bool | None:
-        entry = self._store.get(ANSWERS + question.id)
-        held = entry.value.get("mounted") if entry is not None and isinstance(entry.value, dict) else None
+        answer = self._reads.read(ANSWERS, self._read_answers).value(ANSWERS + question.id)
+        held = answer.get("mounted") if isinstance(answer, dict) else None
         return held if isinstance(held, bool) else None
+
+    def _read_answers(self) -> Snapshot:
+        """For all who wait: were each to look for himself, the control loop would hardly get its turn."""
+        time.sleep(_POLL_S)
+        return self._store.read(ANSWERS)
 
     def _close(self, node: str, subject: Subject, question: _Question) -> None:
         with self._lock:
@@ -145,6 +152,7 @@ class _Asked:
     lease: int
     said: bool | None = None
     due: float = 0.0  # when it is worth another look
+    table: str = ""  # the mounts by which that was said
 
 
 class MountReporter:
@@ -251,11 +259,15 @@ class MountReporter:
             return
         mountinfo = self._mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
         for identity, question in asked:
-            if time.monotonic() < question.due:
+            is_known = (
+                isinstance(question.subject, Volume) and question.said is not None and question.table == mountinfo
+            )
+            if is_known or time.monotonic() < question.due:
                 continue
             held = self._is_held(question, mountinfo)
             if held != question.said:
                 self._say(identity, question, held)
+            question.table = mountinfo
 
     def _answer_others(self) -> None:
         with self._lock:

@@ -12,17 +12,18 @@ from hamgr.kube import events
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 
+_MOST_PODS = 10  # of more, the node tells: a hundred Events on pods that are gone would hold up their successors
+
 log = structlog.get_logger(__name__)
 
 
 def report(kube: Kube, record: FenceRecord, instance: str) -> None:
-    """Emit one Event on the node and one on each pod: that the fence has begun, succeeded or failed."""
+    """Emit one Event on the node and one on each of a few pods: that the fence has begun, succeeded or failed."""
     why, message, severity = _told(record)
     node: dict[str, Any] = {"metadata": {"name": record.target.node, "uid": record.node_uid or record.target.node}}
     subjects = [("Node", node)]
-    subjects += [
-        ("Pod", {"metadata": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid}}) for pod in record.pods
-    ]
+    pods = record.pods if len(record.pods) <= _MOST_PODS else ()
+    subjects += [("Pod", {"metadata": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid}}) for pod in pods]
     for kind, about in subjects:
         try:
             events.emit(kube, about, kind=kind, reason=why, message=message, severity=severity, instance=instance)

@@ -196,11 +196,14 @@ class Cache:
             if (namespace is None or where == namespace) and (not wanted or wanted <= labels_of(obj).items())
         ]
 
-    def revisions(self, kind: Kind, of: str) -> frozenset[str]:
-        """What differs after each change of the pods of a resource, or of the attachments of a PersistentVolume: who
-        waits for one database is not to be woken by fifty others."""
+    def indexed(self, kind: Kind, of: str) -> tuple[Obj, ...]:
+        """The pods of a resource, or the attachments of a PersistentVolume; do not change them."""
         with self._changed:
-            return frozenset(map(revision_of, self._reflectors[kind].index.get(of, {}).values()))
+            return tuple(self._reflectors[kind].index.get(of, {}).values())
+
+    def revisions(self, kind: Kind, of: str) -> frozenset[str]:
+        """What differs after each change of those: who waits for one database is not to be woken by fifty others."""
+        return frozenset(map(revision_of, self.indexed(kind, of)))
 
     def changes(self, *kinds: Kind) -> int:
         """A number that grows with each change of these kinds: to be given to `wait_change`."""

@@ -34,7 +34,7 @@ class KubeConfig:
     read_timeout_s: float = 5.0
     attempts: int = 3
     field_manager: str = "hamgr"
-    pool_size: int = 32
+    pool_size: int = 64
 
 
 def socket_options() -> list[tuple[int, int, int]]:

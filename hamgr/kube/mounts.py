@@ -9,6 +9,7 @@ volume is staged, published and bound below ``volumeDevices`` (csi_block.go). Wh
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from pathlib import Path
 
 from hamgr.kube.volumes import Volume
@@ -17,9 +18,10 @@ MOUNTINFO = Path("/proc/self/mountinfo")
 _ESCAPED = re.compile(r"\\([0-7]{3})")
 
 
-def mount_points(mountinfo: str) -> list[str]:
+@lru_cache(maxsize=1)  # one table is asked about fifty volumes
+def mount_points(mountinfo: str) -> tuple[str, ...]:
     """The mount points in the text of a mountinfo file (proc_pid_mountinfo(5)), octal escapes undone."""
-    return [point for point, _ in mounts_with_options(mountinfo)]
+    return tuple(point for point, _ in mounts_with_options(mountinfo))
 
 
 def mounts_with_options(mountinfo: str) -> list[tuple[str, frozenset[str]]]:
@@ -37,7 +39,8 @@ def mounts_of(volume: Volume, mountinfo: str) -> list[str]:
     bound = (f"/volumes/kubernetes.io~csi/{pv}/", f"/volume-subpaths/{pv}/")
     devices = [f"/volumeDevices/{place}{pv}/" for place in ("", "publish/", "staging/", "kubernetes.io~csi/")]
     marks = (*staged, *bound, *devices)
-    return [point for point in mount_points(mountinfo) if any(mark in point + "/" for mark in marks)]
+    named = (point for point in mount_points(mountinfo) if pv in point or staged[0] in point + "/")
+    return [point for point in named if any(mark in point + "/" for mark in marks)]
 
 
 def mounts_of_pod(uid: str, mountinfo: str) -> list[str]:

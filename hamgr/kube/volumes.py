@@ -310,17 +310,17 @@ def note_not_attached(kube: Kube, node: Obj, volume: Volume) -> bool:
     return True
 
 
-def note_attached(kube: Kube, node: Obj, volume: Volume) -> bool:
-    """Have the node's status say that this disk is attached, which its kubelet waits for; False: it says so already.
+def note_attached(kube: Kube, node: Obj, *disks: Volume) -> bool:
+    """Have the node's status say that disks are attached, which its kubelet waits for; False: it says so already.
 
     The attach-detach controller, if it is there, would do it a moment later, and takes the entry for its own. Only for
-    who has seen the disk attached since the node was read. Raises Conflict as `note_let_go`.
+    who has seen them attached since the node was read. Raises Conflict as `note_let_go`.
     """
     attached = (node.get("status") or {}).get("volumesAttached") or []
-    if any(each.get("name") == volume.unique_name for each in attached):
-        return False
-    _patch_status(kube, node, {"volumesAttached": [*attached, {"name": volume.unique_name, "devicePath": ""}]})
-    return True
+    missing = sorted({disk.unique_name for disk in disks} - {each.get("name") for each in attached})
+    if missing:
+        _patch_status(kube, node, {"volumesAttached": [*attached, *({"name": n, "devicePath": ""} for n in missing)]})
+    return bool(missing)
 
 
 def _patch_status(kube: Kube, node: Obj, changed: dict[str, list[Any]]) -> None:

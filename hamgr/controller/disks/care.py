@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 import structlog
@@ -40,6 +41,7 @@ from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
 
 _LOOK_EVERY_S = 3.0
+_SHARE = 0.005  # of the loop's time at most, while it has a transition to see to
 _BY_THE_CLOCK_S = 60.0  # with nothing changed, only a rule with a date makes a difference
 _TIMEOUT_MS = 20_000
 
@@ -130,6 +132,7 @@ class DiskCare:
         self._cache = cache
         self._workloads = workloads
         self._looked_at = float("-inf")
+        self._took_s = 0.0  # of CPU, for the last look
         self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
@@ -137,9 +140,10 @@ class DiskCare:
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
         cache, now = self._cache, self._parts.clock()
-        if cache is None or self._cluster.configuration is None or now - self._looked_at < _LOOK_EVERY_S:
+        pause_s = _LOOK_EVERY_S if self._transitions.idle else max(_LOOK_EVERY_S, self._took_s / _SHARE)
+        if cache is None or self._cluster.configuration is None or now - self._looked_at < pause_s:
             return
-        self._looked_at = now
+        self._looked_at, began = now, time.thread_time()
         cib = self._cluster.cib()
         sources = lenders(cib).values()
         self._workloads.look(sources)
@@ -159,6 +163,7 @@ class DiskCare:
                 if not self._parts.recorder.has_warned(finding.text):
                     self._parts.recorder.emit(finding.code, finding.text, level="warning")
         self._settled = None if ordered else situation
+        self._took_s = time.thread_time() - began
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}

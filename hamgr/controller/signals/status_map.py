@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Mapping
 
 import structlog
@@ -17,6 +18,7 @@ from hamgr.store.store import Store
 from hamgr.store.values import Entry
 
 _LOOKS_EVERY_S = 2.0
+_SHARE = 0.02  # of a processor at most: when much happens, the leader needs it
 
 log = structlog.get_logger(__name__)
 
@@ -48,9 +50,12 @@ class StatusMap:
         self._closed.set()
 
     def _serve(self, kube: Kube) -> None:
-        while not self._closed.wait(_LOOKS_EVERY_S):
+        took_s = 0.0
+        while not self._closed.wait(max(_LOOKS_EVERY_S, took_s / _SHARE)):
             try:
+                began = time.thread_time()
                 self._write(kube)
+                took_s = time.thread_time() - began
             except (KubeError, StoreError) as error:
                 if not (self._complained or getattr(error, "reason", "") == "Barred"):
                     self._complained = True

@@ -125,12 +125,15 @@ class Outlook:
         self._to_judge: list[str] = []
         self._stranded: dict[str, dict[str, Stranded]] = {}  # by node
 
-    def accounts(self, down: Iterable[str]) -> dict[str, Account]:
-        """Why these are down, as far as it is known. Asked anew when something has happened, or after a while."""
+    def accounts(self, down: Iterable[str], *, ask: bool = True) -> dict[str, Account]:
+        """Why these are down, as far as it is known. Asked anew when something has happened, or after a while.
+
+        ask: False: all of them are being started, which says enough, and has better use for the processor.
+        """
         leaves = frozenset(down)
         wanted = (self._situation(), leaves)
         is_old = wanted != self._explained or self._clock() - self._explained_at >= _AGAIN_S
-        if leaves and is_old and self._why.is_free:
+        if ask and leaves and is_old and self._why.is_free:
             self._explained_at = self._clock()
             cib, now = self._cluster.cib(), int(self._now())
             self._why.ask(wanted, self._submit(lambda: why_down(cib, leaves, now)))

@@ -60,7 +60,8 @@ log = structlog.get_logger(__name__)
 STATUS = "status"
 _AT_MOST_EVERY_S = 0.3
 _AGAIN_S = 3.0  # without news; a document that takes long to make waits longer, until the heartbeat at most
-_SHARE = 0.05  # of the loop's time at most: while many databases fail over, it has better things to do
+_SHARE = 0.05  # of the loop's time at most
+_SHARE_IN_TRANSITION = 0.02  # while many databases fail over, it has better things to do
 _SHARE_WITHOUT_NEWS = 0.002
 _HEARTBEAT_S = 10.0  # six writes a minute; cib.status says how old a document may be
 _MAX_TEXT = 2000  # characters of one text
@@ -125,7 +126,8 @@ class Reporter:
         self._news = self._news or news
         since = self._clock() - self._at
         is_fresh = self._clock() - self._published_at < _HEARTBEAT_S
-        is_due = self._news and since >= max(_AT_MOST_EVERY_S, self._took_s / _SHARE)
+        share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
+        is_due = self._news and since >= max(_AT_MOST_EVERY_S, self._took_s / share)
         if not is_due and since < max(_AGAIN_S, self._took_s / _SHARE_WITHOUT_NEWS if is_fresh else 0.0):
             return
         self._at, self._news = self._clock(), False
@@ -201,10 +203,10 @@ class Reporter:
             yield Lasting(Finding("api-silent", text), _BLINK_S)
 
     def _insight(self, document: StatusDoc) -> Insight:
-        moving = (a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS)
+        moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
         down = [leaf.id for resource in document.resources for leaf in needing_reasons(resource)]
         return Insight(
-            accounts=self._outlook.accounts(down),
+            accounts=self._outlook.accounts(down, ask=not moving.issuperset(down)),
             under_way=frozenset(moving),
             deciding=self._transitions.wanted and self._transitions.run is None,
             stranded=self._outlook.stranded(),
