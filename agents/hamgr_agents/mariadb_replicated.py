@@ -7,7 +7,6 @@ that is the master on record, make it writable, each behind the leader's gate.
 
 from __future__ import annotations
 
-import hashlib
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -67,6 +66,7 @@ from hamgr_agents.replication.instance_pod import (
 from hamgr_agents.replication.ledger import Entry, entry_for
 from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, note_events, promote
 from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.replication.settings import replica_account
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
@@ -706,10 +706,7 @@ def _replaced_by(pod: Obj) -> str:
 
 
 def _replica_user(ctx: ActionContext) -> str:
-    """One for each set: a replica goes on calling its dead master's address, which another set's may get. Let in there,
-    it would acknowledge what is none of its own."""
-    ours = hashlib.sha256(f"{ctx.cluster}/{ctx.text('namespace')}/{ctx.resource}".encode()).hexdigest()
-    return ctx.text("replica_user") or f"hamgr_replica_{ours[:8]}"
+    return ctx.text("replica_user") or replica_account(ctx.cluster, ctx.text("namespace"), ctx.resource)
 
 
 def _copy_port(ctx: ActionContext) -> int:

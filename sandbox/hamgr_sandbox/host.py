@@ -3,8 +3,8 @@
 import fcntl
 import json
 import signal
-import uuid
 import time
+import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from urllib.parse import urlsplit

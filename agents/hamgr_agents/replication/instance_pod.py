@@ -17,7 +17,7 @@ from typing import Any
 
 from hamgr.kube.objects import Obj
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
-from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
+from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
@@ -95,7 +95,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
         {"name": "HAMGR_LISTEN", "value": str(server.copy_port)},
         {"name": "HAMGR_TLS", "value": CERTIFICATES if server.tls else ""},
     ]
-    prepare = {
+    prepare: Obj = {
         **common,
         "name": PREPARE,
         "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *_options(main)],
@@ -104,7 +104,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             *(main.get("env") or []),  # which the options may name
             *variables,
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
-            {"name": "HAMGR_AT_START", "value": AT_START},
+            {"name": "HAMGR_AT_START", "value": at_start(server.replica.user)},
             {"name": REPLACED, "value": instance.replaced},
             {"name": "HAMGR_SEED", "value": instance.seed},
             {

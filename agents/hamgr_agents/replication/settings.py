@@ -2,18 +2,38 @@
 
 from __future__ import annotations
 
+import hashlib
+import re
+
 _FOR_EVER_MS = 18446744073709551615
 
 INIT_FILE = "hamgr-init.sql"
-"""In the data directory: it has `AT_START`, which a server runs before it lets anybody in."""
+"""In the data directory: it has `at_start`, which a server runs before it lets anybody in."""
 _FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
-AT_START = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{};".format(
+_SETTINGS = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{};".format(
     "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS),
     " /*M!101100 , GLOBAL replicate_rewrite_db = '' */",  # a variable since MariaDB 10.11
 )
 """`read_only` does not bind root: so until hamgr has given a server its part, a commit waits for a replica. That is no
 argument, since an image's entry point fills a new data directory by a server with the same arguments and no network.
 A replica applies all that it has acknowledged: arguments can add to the filters of my.cnf, and not take them away."""
+_OF_A_SET = "hamgr_replica_[0-9a-f]{8}"
+
+
+def replica_account(*identity: str) -> str:
+    """One for each set: a replica goes on calling its dead master's address, which another set's may get. Let in there,
+    it would acknowledge what is none of its own."""
+    return f"hamgr_replica_{hashlib.sha256('/'.join(identity).encode()).hexdigest()[:8]}"
+
+
+def at_start(account: str) -> str:
+    """The init file of a set whose replicas log in by this account. A disk that was made of another set's has that
+    one's as well, which is dropped. While an image fills a new data directory there is no table of accounts."""
+    own = account if re.fullmatch(_OF_A_SET, account) else ""
+    others = f"SELECT user, host FROM mysql.global_priv WHERE user REGEXP '^{_OF_A_SET}$' AND user <> '{own}'"
+    drop = "EXECUTE IMMEDIATE CONCAT('DROP USER ', QUOTE(other.user), '@', QUOTE(other.host))"
+    loop = f"DECLARE EXIT HANDLER FOR 1049, 1146 BEGIN END; FOR other IN ({others}) DO {drop}; END FOR;"
+    return f"{_SETTINGS}\nSET SESSION sql_log_bin = 0;\nBEGIN NOT ATOMIC {loop} END;"
 
 
 def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:

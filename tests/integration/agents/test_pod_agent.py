@@ -241,8 +241,8 @@ class HandInHand(PodAgent):
         super().__init__()
         self._together = together
 
-    def _rival(self, ctx: ActionContext, pod: Obj) -> Rival | None:
-        found = super()._rival(ctx, pod)
+    def _rival(self, ctx: ActionContext, pod: Obj, *, watched: bool = False) -> Rival | None:
+        found = super()._rival(ctx, pod, watched=watched)
         with suppress(threading.BrokenBarrierError):
             self._together.wait(1.0)
         return found

@@ -17,11 +17,11 @@ from pathlib import Path
 import hamgr_agents.replication
 import pymysql
 import pytest
-from fixtures.databases import Database, free_port, needs_mariadb
+from fixtures.databases import AS_ROOT, Database, free_port, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
-from hamgr_agents.replication.settings import AT_START, INIT_FILE, server_arguments
+from hamgr_agents.replication.settings import INIT_FILE, at_start, replica_account, server_arguments
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.sql import Session
 
@@ -46,7 +46,7 @@ def prepare(database: Database, **variables: str) -> str:
             "HAMGR_LOG": "mysql-bin",
             "HAMGR_KEY": "follow",
             "HAMGR_INIT_FILE": INIT_FILE,
-            "HAMGR_AT_START": AT_START,
+            "HAMGR_AT_START": at_start("hamgr_replica"),
             **{f"HAMGR_{name.upper()}": value for name, value in variables.items()},
         },
         capture_output=True,
@@ -443,3 +443,26 @@ def test_a_copy_comes_from_the_own_set_and_with_what_the_images_probe_needs(data
             prepare(new, donors=address, seed="1", set="another")
         prepare(new, donors=address, seed="1")
     assert (new.data / ".my-healthcheck.cnf").read_text() == probe
+
+
+def test_a_disk_of_another_set_lets_none_of_its_replicas_in(databases: Databases) -> None:
+    """A staging copy, say. One that calls its dead master's address there acknowledged the copy's writes."""
+    (database,) = databases(1)
+    own, other = replica_account("staging"), replica_account("production")
+    database.sql("SET sql_log_bin = 0", f"CREATE USER {own}, {other}, {replica_account('older')}")
+    database.kill()
+    prepare(database, at_start=at_start(own))
+    database.start()
+    left = database.sql("SELECT user FROM mysql.user WHERE user LIKE 'hamgr%' ORDER BY user")
+    assert (left, database.sql("SELECT @@gtid_binlog_pos")) == ([("hamgr_replica",), (own,)], [("",)])
+
+
+def test_a_new_data_directory_is_installed_with_the_init_file(tmp_path: Path) -> None:
+    """The official image's entry point gives mariadb-install-db all arguments."""
+    data = tmp_path / "data"
+    data.mkdir()
+    (data / INIT_FILE).write_text(at_start("") + "\n")
+    places = (f"--datadir={data}", f"--tmpdir={tmp_path}", "--innodb-log-file-size=16M")
+    command = ["mariadb-install-db", "--no-defaults", *places, *server_arguments(0, str(data)), *AS_ROOT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
+    assert (done.returncode, "ERROR" in done.stderr) == (0, False), done.stderr
