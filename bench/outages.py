@@ -80,7 +80,7 @@ def _move_to_leader(stage: DemoCluster) -> None:
     stage.order("move", "database", stage.leader(), "--once")
 
     def is_ready_while_busy() -> bool:
-        stage.order("cleanup", "clients")
+        stage.order("refresh", "clients")
         time.sleep(1)
         return stage.quiet()
 

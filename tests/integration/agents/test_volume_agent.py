@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
@@ -585,3 +586,15 @@ def test_a_node_gets_a_disk_back_that_a_fence_took_from_it_once_it_has_let_go(
     world.script.silent.clear()
     world.nudge()  # the kubelet's next report
     assert AGENT.perform("start", context("disk", "n1", claim="data")).rc is Ocf.OK
+
+
+def test_starts_at_once_each_have_their_disk_told_to_their_own_node(world: ScriptedCluster, context: Context) -> None:
+    """They share their writes to the Node."""
+    places = {f"data{number}": f"n{1 + number % 2}" for number in range(12)}
+    names = {claim: world.add_volume(claim).unique_name for claim in places}
+    starts = [context(claim, node, claim=claim) for claim, node in places.items()]
+    with ThreadPoolExecutor(len(starts)) as pool:
+        assert {done.rc for done in pool.map(lambda ctx: AGENT.perform("start", ctx), starts)} == {Ocf.OK}
+    for node in ("n1", "n2"):
+        told = [each["name"] for each in world.kube.get(NODE.path(node))["status"]["volumesAttached"]]
+        assert sorted(told) == sorted(names[claim] for claim in places if places[claim] == node)

@@ -4,6 +4,8 @@ import os
 import subprocess
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -171,3 +173,26 @@ def test_a_daemon_gives_out_its_log_and_of_too_much_the_last(store, mountinfo, m
         running.stop()
     assert recent_logs.ask_for_logs(store, ["n9"], 0.0, 0.2) == {}
     assert not store.read(ASKS).entries
+
+
+def test_many_who_wait_for_an_answer_look_together(store, questions, monkeypatch):
+    """Each for himself, a hundred times a second, they kept the leader from renewing its lease."""
+    looks, read = [], store.read
+    monkeypatch.setattr(store, "get", lambda key: looks.append(key))
+    monkeypatch.setattr(store, "read", lambda prefix: looks.append(prefix) or read(prefix))
+    disks = [replace(DISK, pv=f"pv-{number}") for number in range(30)]
+    began = time.monotonic()
+    with ThreadPoolExecutor(len(disks)) as pool:
+        assert set(pool.map(lambda disk: questions.unmounted("n1", disk), disks)) == {None}
+    assert 0 < len(looks) <= 2 * (time.monotonic() - began) / mounts._POLL_S
+
+
+def test_a_question_that_stays_open_is_looked_at_again_when_the_mounts_have_changed(
+    reporter, questions, mountinfo, monkeypatch
+):
+    looks, mounts_of = [], mounts.mounts_of
+    monkeypatch.setattr(mounts, "mounts_of", lambda disk, text: looks.append(disk) or mounts_of(disk, text))
+    mountinfo.write_text(table(staged("/var/lib/kubelet", DISK)))
+    wait_until(lambda: questions.unmounted("n1", DISK) is False)
+    wait_until(lambda: questions.unmounted("n1", OTHER) is True)
+    assert looks.count(DISK) == 1
