@@ -101,6 +101,16 @@ note() { # note FILE TEXT: on the disk before anything else happens
 
 noted() { [ "$(cat "$data/$1" 2>/dev/null)" = "$2" ]; }
 
+# A server that shuts down closes its binary log before InnoDB has written the last commits. If it loses its disk just
+# then, as in a fence, it never starts again: it recovers by the log only while that is marked as in use.
+have_it_recover() {
+    last=$(tail -n 1 "$data/$HAMGR_LOG.index" 2>/dev/null) || return 0
+    last=$data/${last##*/}
+    # The flags of its first event, of which the checksum leaves this one out (LOG_EVENT_BINLOG_IN_USE_F).
+    [ "$(od -An -j21 -N1 -tu1 "$last" 2>/dev/null | tr -d ' ')" = 0 ] || return 0
+    printf '\001' | dd of="$last" bs=1 seek=21 conv=notrunc 2>/dev/null || :
+}
+
 # A master that was replaced may have written what nobody has received, and nobody was told of. One start as a replica
 # takes that back. It is noted as used before it begins: a second one could take back what was acknowledged since.
 rejoin() {
@@ -230,6 +240,7 @@ seed() {
 
 mkdir -p "$data"
 noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
+have_it_recover
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||
     { [ -n "${HAMGR_SEED:-}" ] && ! noted hamgr-seeded "$HAMGR_SEED"; }; then

@@ -466,3 +466,28 @@ def test_a_new_data_directory_is_installed_with_the_init_file(tmp_path: Path) ->
     command = ["mariadb-install-db", "--no-defaults", *places, *server_arguments(0, str(data)), *AS_ROOT]
     done = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
     assert (done.returncode, "ERROR" in done.stderr) == (0, False), done.stderr
+
+
+@pytest.mark.parametrize("replaced", [False, True])
+def test_a_server_that_lost_its_disk_while_it_shut_down_starts_again(databases: Databases, replaced: bool) -> None:
+    """Its binary log was closed, and InnoDB had not written the last commits: "Found 4 prepared transactions!"."""
+    made = started(databases, 2)
+    old, new = made.databases
+    acknowledged = written(made, 0).acknowledged
+    new.sql("STOP SLAVE IO_THREAD")
+    with Writer(old.port, 1_000_000):
+        wait_until(lambda: made.look(0).waits_s)
+        old.kill()
+    with max(old.data.glob("mysql-bin.0*")).open("r+b") as log:
+        log.seek(21)
+        log.write(b"\0")
+    if replaced:
+        made.gone = {0}
+        made.promote(1)
+    prepare(old, replaced=made.record.replaced.get(0, ""))
+    old.start()
+    made.gone = set()
+    if not replaced:
+        made.promote(0)
+    made.settle()
+    wait_until(lambda: acknowledged <= old.ids() == new.ids())
