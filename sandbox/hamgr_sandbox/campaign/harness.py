@@ -279,6 +279,14 @@ class Harness:
         entry = entries.get("status")
         return StatusDoc.from_value(entry.value) if entry is not None and leader is not None else None
 
+    def is_of_the_leader(self, status: StatusDoc) -> bool:
+        """Whether it is not still that of a predecessor, who may have lost etcd before it could tell of a fence."""
+        try:
+            entry = self.store.get("leader")
+        except StoreError:
+            return False
+        return entry is not None and entry.create_revision == status.token
+
     def leader(self) -> str:
         """The node of the leading hamgrd; empty when nobody leads."""
         try:

@@ -245,7 +245,7 @@ class Play:
     def _missing(self, client: Client) -> str:
         """The first thing that keeps the cluster from being whole; empty: it is whole."""
         status = self._harness.status()
-        if status is None:
+        if status is None or not self._harness.is_of_the_leader(status):
             return "there is no leader"
         for node in status.nodes:
             joined = node.hamgrd and self._harness.joined(node.name)
