@@ -24,7 +24,7 @@ from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
-from hamgr_agents.sql import STARVING, AtWork, Login, Session, is_silence, writing
+from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Login, Session, is_silence, writing
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -149,8 +149,9 @@ class MariaDbAgent(PodAgent):
 
     def grace_s(self, ctx: ActionContext, pod: Obj) -> int:
         """Short for a server whose disk is full, or was a moment ago: it looks for space once a minute, and does not
-        end before; for one whose disk takes no writes: it has nothing to save; and for one that does not answer: it has
-        nobody to part from. All recover as after a crash."""
+        end before; for one whose disk takes no writes: it has nothing to save; for one whose commits wait for a
+        replica: it may wait for ever; and for one that does not answer: it has nobody to part from. All recover as
+        after a crash."""
         in_vain = sick_disk(ctx, pod) is not None
         if not in_vain and address_of(pod) and not is_terminating(pod):  # one that ends in good order is silent, too
             in_vain = self._is_stuck(ctx, pod)
@@ -165,7 +166,7 @@ class MariaDbAgent(PodAgent):
             password = ""  # a server that refuses it is not silent
         try:
             with Session(self.login(ctx, pod, password)) as session:
-                return bool(session.one(f"SELECT {STARVING}"))
+                return bool(session.one(f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED})"))
         except (pymysql.MySQLError, OSError) as error:
             return is_silence(error)
 

@@ -10,13 +10,16 @@ from typing import Any
 import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb
-from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
+from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication import steps, tending
 from hamgr_agents.replication.promotion import Refused, note_events
 from hamgr_agents.replication.settings import INIT_FILE
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
+
+from hamgr.executor.agent import ActionContext
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -238,3 +241,20 @@ def test_no_set_begins_whose_data_are_elsewhere_than_hamgr_looks_for_them(databa
     master.start(f"--init-file={master.home}/{INIT_FILE}")
     with pytest.raises(Refused, match=f"its data are in {master.data}, not in {master.home}: .* --datadir"):
         made.promote(0)
+
+
+def test_a_master_whose_commits_wait_is_not_waited_for_long_when_it_is_stopped(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    master, replica = (made := started(databases, 2)).databases
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(agent, "password", lambda *_: "")
+    monkeypatch.setattr(agent, "login", lambda *_: master.login())
+    ctx, pod = ActionContext("db", "n1"), {"metadata": {}, "spec": {}, "status": {"podIP": "127.0.0.1"}}
+    monkeypatch.setattr("hamgr_agents.mariadb.sick_disk", lambda *_: None)
+    assert agent.grace_s(ctx, pod) == 30
+    replica.kill()
+    with Writer(master.port):
+        wait_until(lambda: made.look(0).waits_s)
+        assert agent.grace_s(ctx, pod) == 10
+        master.kill()
