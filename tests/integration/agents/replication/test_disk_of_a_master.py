@@ -101,7 +101,8 @@ def test_replicas_that_cannot_log_in_do_again_however_long_commits_have_waited(
     agent, ctx = monitored
     monkeypatch.setattr(agent, "_locate", lambda _ctx, number, _name: made.locate(number))  # the pod has no number
     made.terms = replace(made.terms, degrade=False, patience_s=1.0)
-    ctx = replace(ctx, params={**ctx.params, "on_replica_loss": "block", "replica_patience": "1s"})
+    terms = {"on_replica_loss": "block", "replica_patience": "1s", "replica_user": made.terms.account}
+    ctx = replace(ctx, params={**ctx.params, **terms})
     made.databases[1].sql("STOP SLAVE", f"CHANGE MASTER TO MASTER_PASSWORD = '{PASSWORD}'", "START SLAVE")
     with Writer(made.databases[0].port) as writer:
         wait_until(lambda: made.look(0).waits_s > 1)
