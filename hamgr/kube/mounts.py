@@ -39,8 +39,7 @@ def mounts_of(volume: Volume, mountinfo: str) -> list[str]:
     bound = (f"/volumes/kubernetes.io~csi/{pv}/", f"/volume-subpaths/{pv}/")
     devices = [f"/volumeDevices/{place}{pv}/" for place in ("", "publish/", "staging/", "kubernetes.io~csi/")]
     marks = (*staged, *bound, *devices)
-    named = (point for point in mount_points(mountinfo) if pv in point or staged[0] in point + "/")
-    return [point for point in named if any(mark in point + "/" for mark in marks)]
+    return [point for point in mount_points(mountinfo) if any(mark in point + "/" for mark in marks)]
 
 
 def mounts_of_pod(uid: str, mountinfo: str) -> list[str]:

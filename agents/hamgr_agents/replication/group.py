@@ -108,11 +108,13 @@ class Group:
 
     def all_have_tls(self) -> bool:
         """Whether all instances that run do: while it is switched on or off, one after the other has it."""
-        found = []
+        if not self.terms.ca:
+            return False
         for number in self.names:
             with suppress(Away):
-                found.append(self.locate(number).ca)
-        return bool(self.terms.ca) and all(found)
+                if not self.locate(number).ca:
+                    return False
+        return True
 
     def others(self) -> list[int]:
         """The numbers of all but this one that may run somewhere."""

@@ -155,7 +155,7 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
 
 def _refuse_init_file(main: Obj) -> None:
     """A server runs only one, the last that is named."""
-    for word in _options(main):
+    for word in _words(main):
         if word.replace("_", "-").startswith("--init-file"):
             raise TemplateError(
                 f"container {main['name']} has {word}, but a replicated server's init file is hamgr's: "
@@ -197,9 +197,13 @@ def _container(spec: Mapping[str, Any], name: str) -> Obj:
     raise TemplateError(f"the template has no container {name}")
 
 
+def _words(container: Mapping[str, Any]) -> list[str]:
+    return [str(word) for part in ("command", "args") for word in container.get(part) or []]
+
+
 def _options(container: Mapping[str, Any]) -> list[str]:
     """What a container gives its server: all from the first long option on, after whatever wraps it (`tini --`)."""
-    words = [str(word) for part in ("command", "args") for word in container.get(part) or []]
+    words = _words(container)
     wrapper = max((at + 1 for at, word in enumerate(words) if word in _BEFORE_OPTIONS), default=0)
     return list(dropwhile(lambda word: not word.startswith("--"), words[wrapper:]))
 

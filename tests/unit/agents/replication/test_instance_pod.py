@@ -145,3 +145,8 @@ def test_the_server_that_prepares_the_data_has_the_templates_options() -> None:
 def test_what_wraps_the_server_is_no_option_of_it(command: list[str]) -> None:
     (prepare,) = with_instance(with_disks("/data", command=command), Instance(1), SERVER)["spec"]["initContainers"]
     assert prepare["command"][3:5] == [PREPARE, "--server-id=2"]
+
+
+def test_an_init_file_is_refused_wherever_it_stands() -> None:
+    with pytest.raises(TemplateError, match="init file is hamgr's"):
+        with_instance(with_disks("/data", args=["--init-file=/mine.sql", "--log-bin", "mysqld"]), Instance(0), SERVER)
