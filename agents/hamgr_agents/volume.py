@@ -316,7 +316,7 @@ class VolumeAgent(Agent):
     def _step_towards_attached(
         self, ctx: ActionContext, volume: Volume, asked_for: set[Volume]
     ) -> ActionResult | Due | str:
-        """asked_for: what this start has had attached, having seen no other user of it."""
+        """asked_for: what this start has seen on its way here, and no other user of it."""
         kube, cache = access(ctx).kube, access(ctx).cache
         found = attachments(kube, volume)
         elsewhere = next((a for a in found if a.node != ctx.node), None)
@@ -342,9 +342,9 @@ class VolumeAgent(Agent):
                 name = volume.attachment_name(ctx.node)
                 return Due(f"VolumeAttachment {name} has just gone, and its controller may not know that yet", rest_s)
             self._create(ctx, volume)
-            asked_for.add(volume)
         elif here.attached and not here.leaving:
             return self._tell_kubelet(ctx, volume)
+        asked_for.add(volume)
         said = here.attach_error if here else ""
         return f"driver {volume.driver} has not attached {volume.pv} to {ctx.node} yet{_said(said)}"
 

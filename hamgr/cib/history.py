@@ -215,13 +215,14 @@ def clear_failures(state: NodeState, resource: str, operation: str = "", interva
 
 def forget_recurring(state: NodeState) -> NodeState:
     """A node's state without recurring operations: they ended with the leader that ran them."""
+    return replace(state, resources=tuple(map(_without_recurring, state.resources)))
 
-    def stays(entry: ResourceHistory, op: OpRecord) -> bool:
+
+def _without_recurring(entry: ResourceHistory) -> ResourceHistory:
+    def stays(op: OpRecord) -> bool:
         return not op.interval_ms or (op.id == f"{entry.id}_last_failure_0" and not _is_taken_back(entry, op))
 
-    return replace(
-        state, resources=tuple(replace(h, ops=tuple(op for op in h.ops if stays(h, op))) for h in state.resources)
-    )
+    return replace(entry, ops=tuple(filter(stays, entry.ops)))
 
 
 def _is_taken_back(entry: ResourceHistory, failure: OpRecord) -> bool:
@@ -234,9 +235,7 @@ def _is_taken_back(entry: ResourceHistory, failure: OpRecord) -> bool:
 
 def forget_recurring_of(state: NodeState, resource: str) -> NodeState:
     """A node's state without one resource's recurring operations: they were ended from outside."""
-    kept = forget_recurring(state)
-    ours = next((h for h in kept.resources if h.id == resource), None)
-    return replace(state, resources=tuple(ours if ours and h.id == resource else h for h in state.resources))
+    return replace(state, resources=tuple(_without_recurring(h) if h.id == resource else h for h in state.resources))
 
 
 def forget_pending(

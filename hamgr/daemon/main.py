@@ -33,6 +33,8 @@ from hamgr.kube.connection import Connection
 from hamgr.kube.errors import BadConfiguration, Forbidden, KubeError, Unauthorized
 from hamgr.store.errors import StoreError
 
+_COLLECT_AFTER = (10_000, 3, 3)  # with Python's own 700 objects, one list of pods sets off ten collections in vain
+
 log = structlog.get_logger(__name__)
 
 
@@ -135,6 +137,7 @@ def _run(path: Path, settings: Settings) -> int:
     try:
         log.info("started", version=__version__, cluster=settings.cluster, node=settings.node, pid=os.getpid())
         gc.freeze()  # modules live for ever: each full collection would hold up the loop to look through them
+        gc.set_threshold(*_COLLECT_AFTER)
         notifier.ready()
         daemon.controller.run(stop)
     finally:

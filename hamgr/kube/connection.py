@@ -19,6 +19,7 @@ from hamgr.kube.errors import BadConfiguration
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _RELOAD_S = 10.0
+_HEADERS_LAST_S = 10.0  # the client renews a token minutes before it expires
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +58,8 @@ class Connection:
         self._lock = threading.Lock()
         self._loaded_at = time.monotonic()
         self._settings, self.rest = _load(config)
+        self._headers: dict[str, str] = {}
+        self._headers_at = float("-inf")
 
     @property
     def server(self) -> str:
@@ -68,14 +71,21 @@ class Connection:
         return self.server.rstrip("/") + path
 
     def headers(self) -> dict[str, str]:
-        """The headers that authenticate a request; short-lived tokens are renewed here."""
+        """The headers that authenticate a request; short-lived tokens are renewed here. Do not change them.
+
+        The client is not asked each time: it sets itself up anew for the answer, which costs a third of a request.
+        """
         with self._lock:
-            settings = self._settings.auth_settings()
-        return {str(a["key"]): str(a["value"]) for a in settings.values() if a["in"] == "header" and a["value"]}
+            if time.monotonic() - self._headers_at >= _HEADERS_LAST_S:
+                said = self._settings.auth_settings().values()
+                self._headers = {str(a["key"]): str(a["value"]) for a in said if a["in"] == "header" and a["value"]}
+                self._headers_at = time.monotonic()
+            return self._headers
 
     def renew(self) -> bool:
         """Read the credentials again (they are rotated under a running daemon). False: that was just done."""
         with self._lock:
+            self._headers_at = float("-inf")
             if time.monotonic() - self._loaded_at < _RELOAD_S:
                 return False
             self._loaded_at = time.monotonic()

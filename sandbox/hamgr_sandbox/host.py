@@ -101,10 +101,10 @@ class Host(Machine):
             self._pull_the_plug(process)
             pulled_at = time.monotonic()
             disks.release_stalled(self.name)
+            if self._network:  # at once: until then its kernel refuses connections, as only a living host does
+                self._network.remove_node(self.number)
             process.wait_gone(_DEATH_TIMEOUT_S)
             disks.lose_unsynced(self.name)
-        if self._network:
-            self._network.remove_node(self.number)
         return pulled_at
 
     def _pull_the_plug(self, process: ProcessId) -> None:

@@ -97,8 +97,7 @@ class Cluster:
         namespaces. Other pods may carry our labels: they are others'.
         """
         known = self._state.homes
-        states = () if self.configuration is None else self.cib().node_states
-        entries = [entry for state in states for entry in state.resources]
+        entries = [entry for node in self.nodes for entry in self._state.state(node).resources]
         started = started_in(entries)
         spaces = {namespace for namespace, _ in known | started}
         orphans = {base_of(entry.id) for entry in entries} - {resource for _, resource in known}

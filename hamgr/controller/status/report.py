@@ -132,8 +132,12 @@ class Reporter:
             return
         self._at, self._news = self._clock(), False
         began = time.thread_time()
-        document = self.document()
-        self._took_s = time.thread_time() - began
+        try:
+            self._write(self.document(), is_fresh=is_fresh)
+        finally:
+            self._took_s = time.thread_time() - began
+
+    def _write(self, document: StatusDoc, *, is_fresh: bool) -> None:
         if is_fresh and replace(document, updated_at=self._published_text()) == self._published:
             return
         try:
