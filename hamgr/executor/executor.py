@@ -297,11 +297,16 @@ class Executor:
             for run in expired:
                 self._retire(run)
             self._queue_due(now)
-            self._dispatch(now)
-            if not expired:
+            begun = self._dispatch(now)
+            if not (expired or begun):
                 self._wakeup.wait(self._until_next(now))
+        # Without the lock: a thread's start waits until it runs, and the control loop would wait with it.
+        without_thread = [run for run in begun if not self._start_thread(run)]
+        self._take_back(without_thread)
         for run in expired:
             self._report_timeout(run)
+        if without_thread:
+            time.sleep(_RETRY_S)
         return True
 
     def _queue_due(self, now: float) -> None:
@@ -316,22 +321,39 @@ class Executor:
             recurring.again = False
             self._ready.append(recurring.run)
 
-    def _dispatch(self, now: float) -> None:
+    def _dispatch(self, now: float) -> list[_Run]:
+        """What counts as running from now on, and needs a thread."""
+        begun = []
         while self._ready and self._free > 0 and self._may_act():
             run = self._ready.popleft()
             if run.over:
                 continue
             run.started_at = run.counted_from = now
             run.deadline = now + run.op.timeout_ms / 1000
-            name = f"{run.op.name}-{run.op.task}-{run.op.node}"
-            try:
-                threading.Thread(target=self._perform, args=(run,), name=name, daemon=True).start()
-            except RuntimeError as error:  # the system gives us no more threads: later, perhaps
-                log.error("no_thread_for_action", resource=run.op.name, task=run.op.task, error=str(error))
-                self._ready.appendleft(run)
-                return
             self._free -= 1
             self._running.add(run)
+            begun.append(run)
+        return begun
+
+    def _start_thread(self, run: _Run) -> bool:
+        name = f"{run.op.name}-{run.op.task}-{run.op.node}"
+        try:
+            threading.Thread(target=self._perform, args=(run,), name=name, daemon=True).start()
+        except RuntimeError as error:  # the system gives us no more threads: later, perhaps
+            log.error("no_thread_for_action", resource=run.op.name, task=run.op.task, error=str(error))
+            return False
+        return True
+
+    def _take_back(self, runs: list[_Run]) -> None:
+        """These have not begun after all: they are the next, unless they were called off meanwhile."""
+        for run in reversed(runs):
+            with self._wakeup:
+                self._running.discard(run)
+                self._come_back(run)
+                if not run.over:
+                    self._free += 1
+                    self._ready.appendleft(run)
+                self._wakeup.notify_all()
 
     def _until_next(self, now: float) -> float:
         due = [run.deadline for run in self._running if not run.over]

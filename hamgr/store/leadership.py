@@ -80,6 +80,7 @@ class Leadership:
         self._token: Token | None = None
         self._lease = 0
         self._sent = float("-inf")
+        self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
         self._claim: Json = None
         self._odd: tuple[int, float] | None = (
@@ -146,7 +147,7 @@ class Leadership:
             self._forget_lease(lease)
             return None
         with self._lock:
-            self._lease, self._sent, self._claim = lease, sent, claim
+            self._lease, self._sent, self._claim, self._unanswered = lease, sent, claim, False
             self._token = Token(entry.create_revision)
             self._last_write = result.entries[WRITES].mod_revision
             return self._token
@@ -198,9 +199,11 @@ class Leadership:
         remaining = self.deadline - self._clock()
         if remaining <= 0:
             self._step_down()
-            raise Deposed(f"leadership of {self.node} ran out: etcd did not answer for {self._ttl_s} s")
+            why = "etcd did not answer" if self._unanswered else "it stood still, or was too busy to ask etcd"
+            raise Deposed(f"leadership of {self.node} ran out after {self._ttl_s - self._margin_s:g} s: {why}")
         # Two members are tried, no more: the control loop has other things to do, and is back here soon.
         budget_s = min(remaining, 2 * self._store.config.attempt_timeout_s)
+        self._unanswered = True
         try:
             sent = self._store.keep_alive(self._lease, budget_s=budget_s)
             leader = self._store.get(LEADER, budget_s=budget_s)
@@ -218,7 +221,7 @@ class Leadership:
             # Fences and actions have left off meanwhile, or are about to: only a next leader goes on with them.
             self._step_down()
             raise Deposed(f"{self.node} has renewed its leadership too late")
-        self._sent = sent
+        self._sent, self._unanswered = sent, False
         return self.valid()
 
     def keep(self) -> None:

@@ -12,6 +12,9 @@ from hamgr.scheduler.transition import GraphAction
 
 _MIGRATIONS = ("migrate_to", "migrate_from")
 _AT_ONCE = ("cancel", "delete")  # change records, and are over when they have begun
+PROBES = 100
+"""At once. There is one for each resource on each node: to begin thousands takes longer than the leader's lease lasts,
+and a monitor that has a failure to tell would wait behind all of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,17 +38,20 @@ class Limits:
         something is down.
         """
         under_way = [action for action in in_flight if _counts(action)]
-        total = len(under_way)
+        total, probes = len(under_way), sum(map(_is_probe, under_way))
         nodes = Counter(action.node for action in under_way)
         migrating = Counter(node for action in under_way for node in _ends(action))
         chosen = []
         for action in ready:
             if _counts(action):
+                if _is_probe(action) and _full(probes, PROBES):
+                    continue
                 ends = _ends(action)
                 full = _full(total, self.batch) or _full(nodes[action.node], self.per_node)
                 if full or any(_full(migrating[node], self.migrations) for node in ends):
                     continue
                 total += 1
+                probes += _is_probe(action)
                 nodes[action.node] += 1
                 migrating.update(ends)
             chosen.append(action)
@@ -55,6 +61,10 @@ class Limits:
 def _counts(action: GraphAction) -> bool:
     waits = action.interval_ms and "start-delay" in action.meta  # nothing of it is under way yet
     return action.kind == "rsc" and action.task not in _AT_ONCE and not waits
+
+
+def _is_probe(action: GraphAction) -> bool:
+    return action.task == "monitor" and not action.interval_ms
 
 
 def _ends(action: GraphAction) -> tuple[str, ...]:

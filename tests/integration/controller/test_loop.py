@@ -12,6 +12,7 @@ from fixtures.etcd import EtcdServer
 from fixtures.leader_world import ModelFencer
 from fixtures.waiting import wait_until
 
+from hamgr.controller import session
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Vacancy
 from hamgr.controller.loop import Controller
@@ -293,3 +294,22 @@ def test_a_loop_that_waits_can_be_woken(run: Any, store: Store, monkeypatch: pyt
             wake()
             wait_until(lambda: waits)
     running.controller.wake()
+
+
+def test_however_long_it_takes_to_read_a_large_cluster_the_leadership_is_renewed(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The next leader would take as long: nobody would ever get to work."""
+
+    def slowly(step: Any) -> Any:
+        def slow(*given: object) -> object:
+            time.sleep(1.6)
+            return step(*given)
+
+        return slow
+
+    monkeypatch.setattr(session, "Past", slowly(session.Past))
+    monkeypatch.setattr(session, "assemble", slowly(session.assemble))
+    monkeypatch.setattr(session.LeaderSession, "_configure", slowly(session.LeaderSession._configure))
+    run()
+    wait_until(lambda: store.get("status") is not None, 30)

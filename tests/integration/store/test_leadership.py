@@ -225,7 +225,7 @@ def test_no_write_after_the_local_deadline(store: Store) -> None:
     assert not leadership.valid()
     with pytest.raises(Deposed, match="has not renewed its leadership in time"):
         leadership.fenced_txn(puts={"state/x": 1})
-    with pytest.raises(Deposed, match="ran out"):
+    with pytest.raises(Deposed, match="ran out after 4 s: it stood still, or was too busy"):
         leadership.renew()
     assert store.read("state/").values == {}
 

@@ -6,7 +6,7 @@ import pytest
 from fixtures.leader_world import World
 
 from hamgr.cib.options import Values
-from hamgr.controller.transition.limits import Limits
+from hamgr.controller.transition.limits import PROBES, Limits
 from hamgr.scheduler.transition import GraphAction
 
 CLONES = """\
@@ -74,3 +74,26 @@ def test_fences_and_what_is_done_at_once_or_much_later_are_never_held_back() -> 
 def test_without_limits_all_may_begin() -> None:
     ready = [GraphAction(n, "rsc", "x", "start", "n1") for n in range(50)]
     assert Limits.of(Values({})).admit(ready, ready) == ready
+
+
+def test_the_probes_of_a_large_cluster_are_begun_by_and_by_and_all_are_made() -> None:
+    resources = "".join(f"  - {{id: r{number}, agent: dummy}}\n" for number in range(PROBES))
+    world = World(f"cluster: test\nnodes: [n1, n2, n3]\nresources:\n{resources}")
+    probed = []
+    world.until(lambda: bool(world.executor.in_flight))
+    while not world.ops("start"):
+        assert 0 < len(world.executor.in_flight) <= PROBES
+        for op in list(world.executor.in_flight):
+            probed.append((op.name, op.node))
+            world.end(op)
+        world.advance()
+    assert len(probed) == len(set(probed)) == 3 * PROBES
+
+
+def test_probes_that_wait_keep_nothing_else_waiting() -> None:
+    probes = [GraphAction(n, "rsc", "x", "monitor", "n1") for n in range(PROBES + 1)]
+    stop, monitor = (
+        GraphAction(-1, "rsc", "y", "stop", "n1"),
+        GraphAction(-2, "rsc", "z", "monitor", "n1", interval_ms=10),
+    )
+    assert Limits().admit([*probes, stop, monitor], []) == [*probes[:PROBES], stop, monitor]

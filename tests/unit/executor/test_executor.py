@@ -483,10 +483,10 @@ def test_an_odd_round_does_not_end_the_executor(bench: Bench, monkeypatch: pytes
     failures = iter([True])
     dispatch = Executor._dispatch
 
-    def odd(executor: Executor, now: float) -> None:
+    def odd(executor: Executor, now: float) -> object:
         if next(failures, False):
             raise ValueError("odd")
-        dispatch(executor, now)
+        return dispatch(executor, now)
 
     monkeypatch.setattr(Executor, "_dispatch", odd)
     bench.executor.run(op("start"))
