@@ -52,6 +52,7 @@ from hamgr.store.watch import Watch
 
 _CLOSE_S = 2.0
 _AUDIT_S = 0.9  # each second, also where rounds are hardly more than that apart
+_AUDIT_WHEN_CALM_S = 10.0
 _AUDIT_AT_MOST_EVERY_S = 0.2
 
 log = structlog.get_logger(__name__)
@@ -80,6 +81,7 @@ class LeaderSession:
         self.resets = store.resets  # of the store, when all was read
         read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE)
         self._past = Past({prefix: store.read(prefix) for prefix in read}, records, past_fences)
+        leadership.keep()  # in a large cluster each step of the way in takes its time
         self._deps = deps
         self._leadership = leadership
         self._post = post
@@ -110,6 +112,7 @@ class LeaderSession:
         self._watches: list[Watch] = []
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
+        self._stirred = True  # whether anything may have changed the records since
 
     # --- open and close ----------------------------------------------------------------------------------------------
 
@@ -119,7 +122,9 @@ class LeaderSession:
         self._parts.recorder.emit("leader", f"{node} leads", node=node)
         self._tell_unusable_keys()
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)
+        self._leadership.keep()
         self._configure(snapshots[CONFIG])
+        self._leadership.keep()
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
         self._background.begin(self._parts.cluster.namespaces, disks)
         self._requests.take(snapshots[REQUESTS])
@@ -190,6 +195,8 @@ class LeaderSession:
         for event in events:
             self._take(event)
             self._leadership.keep()
+            self._stirred = True
+        self._stirred = self._stirred or not self.calm
         if self._background.stamping.done:
             self._audit()
             self._leadership.keep()
@@ -225,8 +232,9 @@ class LeaderSession:
         now, changes = self._deps.clock(), cache.changes(POD)
         try:
             since = now - self._audited_at
-            if since >= _AUDIT_S or (changes != self._audited and since >= _AUDIT_AT_MOST_EVERY_S):
-                self._audited_at, self._audited = now, changes
+            every_s = _AUDIT_S if self._stirred or self._leader.auditor.has_suspects else _AUDIT_WHEN_CALM_S
+            if since >= every_s or (changes != self._audited and since >= _AUDIT_AT_MOST_EVERY_S):
+                self._audited_at, self._audited, self._stirred = now, changes, False
                 self._leader.audit(cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}))
         except StoreError:
             raise

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, is_dataclass
 
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of, for_instance
-from hamgr.cib.model import Bundle, Cib, Clone, Group, NvSet, Primitive, Resource
+from hamgr.cib.model import Bundle, Cib, Clone, DateExpression, Group, NvSet, Primitive, Resource
 from hamgr.cib.records import replace
 
 
@@ -82,6 +82,7 @@ class Configured:
     The instances of a globally-unique clone have ids and groups of their own: `mariadb:1` in `database:1`.
     unique: of each primitive in a clone, by its configured id, whether that is globally unique; clones: the clone's id.
     members: of each member of a group, by its configured id, all of that group.
+    dated: whether a rule in it has a date; without, the scheduler answers the same for as long as the records stay.
     """
 
     cib: Cib
@@ -90,6 +91,7 @@ class Configured:
     unique: Mapping[str, bool]
     clones: Mapping[str, str]
     members: Mapping[str, tuple[str, ...]]
+    dated: bool
 
     def companions(self, resource: str) -> tuple[str, ...]:
         """The primitives that live and move with one: those of its group, itself included; with an instance of a
@@ -117,4 +119,14 @@ class Configured:
                     groups |= {f"{m.id}{suffix}": f"{part.id}{suffix}" for m in part.members for suffix in suffixes}
                     names = tuple(member.id for member in part.members)
                     members |= dict.fromkeys(names, names)
-        return cls(cib, {primitive.id: primitive for primitive in primitives(cib)}, groups, unique, clones, members)
+        by_id = {primitive.id: primitive for primitive in primitives(cib)}
+        return cls(cib, by_id, groups, unique, clones, members, _has_date(cib))
+
+
+def _has_date(part: object) -> bool:
+    """Rules can be nearly anywhere in a configuration, so all of it is looked through."""
+    if isinstance(part, DateExpression):
+        return True
+    if is_dataclass(part):
+        return any(_has_date(getattr(part, field.name)) for field in fields(part))
+    return isinstance(part, tuple) and any(map(_has_date, part))

@@ -50,6 +50,11 @@ class Auditor:
         """What is wrong now, and has been for long enough to be told."""
         return self._present
 
+    @property
+    def has_suspects(self) -> bool:
+        """Whether anything was wrong at the last look, be it for too short a time to be told."""
+        return bool(self._since)
+
     def look(self, pods: Iterable[Mapping[str, Any]]) -> str:
         """Hold all pods against the records; what has to be told the scheduler, empty: nothing."""
         found = self._settled(audit(pods, self._known()))

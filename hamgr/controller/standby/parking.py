@@ -202,7 +202,7 @@ class Parking:
             not self._left and began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
         ):
             self._looked_when, self._looked_at = situation, began
-            if began - self._asked_at >= _BY_THE_CLOCK_S:
+            if self._cluster.configured.dated and began - self._asked_at >= _BY_THE_CLOCK_S:
                 self._successors, self._asked_at = {}, began
             active = self._active()
             wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]

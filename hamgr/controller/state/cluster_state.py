@@ -279,6 +279,8 @@ class ClusterState:
 
     def set_state(self, state: NodeState) -> None:
         before = self.state(state.name)
+        if state.name in self._states and state == before:
+            return  # the same object stays, and with it all that was worked out from it
         self._states[state.name] = state
         if replace(before, resources=()) != replace(state, resources=()):
             self._write_node(state.name)

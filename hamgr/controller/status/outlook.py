@@ -154,7 +154,8 @@ class Outlook:
         if not self._transitions.idle or self._cluster.configuration is None or not self._what_if.is_free:
             return
         situation, cib = self._situation(), self._cluster.cib(ruled=False)  # rules hold while another node can
-        again_s = _BY_THE_CLOCK_S if cib is self._judged_cib else _AGAIN_S
+        by_the_clock_s = _BY_THE_CLOCK_S if self._cluster.configured.dated else float("inf")
+        again_s = by_the_clock_s if cib is self._judged_cib else _AGAIN_S
         if situation != self._judged or self._clock() - self._judged_at >= again_s:
             self._judged, self._judged_cib, self._judged_at = situation, cib, self._clock()
             self._to_judge = list(self._cluster.nodes)

@@ -674,3 +674,26 @@ def test_a_standby_stays_until_the_better_one_is_warm(
     wanted: str, warm: list[str], warming: list[str], able: bool, stay: set[str]
 ) -> None:
     assert to_stay(wanted, warm, warming, able=able) == stay
+
+
+def test_a_standby_follows_a_rule_with_a_date_though_nothing_else_changes() -> None:
+    rule = "  - location: {resource: db, rules: [{score: 30, rule: '#uname eq n3 and date gt 1970-01-02'}]}\n"
+    world = at_rest(text=THEN_N2 + rule)
+    pods = Pods(n1=False)
+    parking = parking_of(world, pods)
+    assert orders(world, pods, parking) == [("park", "n2")]
+    world.executor.in_flight.clear()
+    world.time += 2 * 86400
+    assert orders(world, pods, parking) == [("park", "n3")]
+
+
+def test_without_such_a_rule_the_scheduler_is_not_asked_again_about_the_same(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a hundred databases on ten nodes that took a twentieth of a core."""
+    world = at_rest(text=THEN_N2)
+    pods = Pods(n1=False)
+    parking = parking_of(world, pods)
+    assert orders(world, pods, parking) == [("park", "n2")]
+    world.executor.in_flight.clear()
+    monkeypatch.setattr("hamgr.controller.standby.parking.successors", lambda *_: pytest.fail("it was asked"))
+    world.advance(600)  # with the look that cluster-recheck-interval brings
+    assert orders(world, pods, parking) == [("park", "n2")]
