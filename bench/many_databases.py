@@ -86,10 +86,14 @@ class Stage:
             "nodes": list(self.sandbox.node_names),
             "resources": [group(name) for name in self.names],
             "constraints": [
-                {"location": {"resource": f"g-{name}", "node": self.host, "score": 100}}
-                for name in ([] if self._spread else self.names)
+                {"location": {"resource": f"g-{name}", "node": node, "score": score}}
+                for name, node, score in self.preferences()
             ],
         }
+
+    def preferences(self) -> list[tuple[str, str, int]]:
+        """Database, node and score of each location."""
+        return [] if self._spread else [(name, self.host, 100) for name in self.names]
 
     def _note(self, kind: Kind, change: str, obj: Obj, old: Obj | None) -> None:
         del old

@@ -4,7 +4,8 @@
 
 Each database is a key-value application that syncs each write to a disk of its own, and has a client that writes to it
 once a second and remembers what it was told to be safe. The first node is never switched off, so that its hamgrd grows
-old: its memory and open files are what must not grow, nor the keys in etcd. Everything is in build/soak.json.
+old: its memory and open files are what must not grow, nor the keys in etcd. The databases prefer the other two, and go
+back there after each fault. Everything is in build/soak.json.
 """
 
 from __future__ import annotations
@@ -38,6 +39,15 @@ _PACE_S = 1.0
 _WHOLE_S = 180.0
 
 
+class ReturningStage(Stage):
+    """Else all databases would soon be on the node to which nothing happens, and stay."""
+
+    def preferences(self) -> list[tuple[str, str, int]]:
+        """Above their stickiness."""
+        homes = itertools.cycle(self.sandbox.node_names[1:])
+        return [(name, next(homes), 10_000) for name in self.names]
+
+
 class Client:
     """Writes to one database, wherever it is, and remembers what was acknowledged."""
 
@@ -68,7 +78,7 @@ class Client:
 @dataclass(frozen=True, slots=True)
 class Sample:
     """at_s: since the beginning. memory, files: of the hamgrd of the node that is never switched off, in MiB, and open
-    files. whole: whether all databases ran again, each with a standby, before the next fault."""
+    files. whole: whether all databases ran again, each with a standby, before the next fault. token: the leader's."""
 
     at_s: float
     fault: str
@@ -77,6 +87,7 @@ class Sample:
     files: int
     etcd_keys: int
     etcd_mib: float
+    token: int
 
 
 @dataclass(slots=True)
@@ -122,12 +133,13 @@ class Soak:
         name, undo = self.fault()
         time.sleep(_FAULT_S)
         undo()
-        while not (whole := self._is_whole()) and time.monotonic() - started < _WHOLE_S:
+        while not (whole := self.is_whole()) and time.monotonic() - started < _WHOLE_S:
             time.sleep(0.5)
         time.sleep(max(started + every_s - time.monotonic(), 0))
         return self._sample(round(time.monotonic() - began, 1), name, whole=whole)
 
-    def _is_whole(self) -> bool:
+    def is_whole(self) -> bool:
+        """Whether all databases run, each with a standby."""
         if len(self.stage.running()) < len(self.stage.names):
             return False
         return self.stage.count_parked() == len(self.stage.names)
@@ -139,7 +151,9 @@ class Soak:
         keys = len(self.stage.store.read("").entries)
         database = sum(file.stat().st_size for file in self.stage.sandbox.layout.etcd.rglob("snap/db"))
         files = len(os.listdir(f"/proc/{pid}/fd"))
-        return Sample(at_s, fault, whole, round(resident / 1024, 1), files, keys, round(database / 2**20, 1))
+        leader = self.stage.store.get("leader")
+        token = 0 if leader is None else leader.create_revision
+        return Sample(at_s, fault, whole, round(resident / 1024, 1), files, keys, round(database / 2**20, 1), token)
 
     def audits(self, clients: list[Client]) -> dict[str, kvapp.Audit]:
         """What each database's log says, against what its client was told."""
@@ -175,11 +189,11 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--dir", type=Path, default=Path("build/soak"))
     options = parser.parse_args()
-    stage = Stage(options.dir, 3, options.databases)
+    stage = ReturningStage(options.dir, 3, options.databases)
     soak = Soak(stage, random.Random(options.seed))
     try:
         stage.up()
-        stage.wait(lambda: soak._is_whole(), "all databases, with their standbys")
+        stage.wait(soak.is_whole, "all databases, with their standbys")
         clients = [Client(stage, name) for name in stage.names]
         began = time.monotonic()
         while time.monotonic() - began < options.hours * 3600:
@@ -199,6 +213,7 @@ def _conclude(soak: Soak, clients: list[Client]) -> int:
     told: dict[str, Any] = {
         "faults": len(samples),
         "not whole before the next": sum(not sample.whole for sample in samples),
+        "leaders": len({sample.token for sample in samples}),
         "acknowledged": sum(len(client.acknowledged) for client in clients),
         "lost": sum(len(audit.lost) for audit in audits.values()),
         "second writers": sum(audit.second_writer for audit in audits.values()),
