@@ -22,14 +22,18 @@ def name_of(cluster: str) -> str:
 
 
 def pack(values: Mapping[str, Any]) -> str:
-    """As a value of `binaryData`. Of too many records the latest stay: their keys are in the order of time."""
+    """As a value of `binaryData`. Of too many events or fences, whichever take more room, the latest stay: their keys
+    are in the order of time."""
     kept = {key: values[key] for key in sorted(values)}
     while True:
         text = json.dumps(kept, separators=(",", ":"), ensure_ascii=False)
         packed = base64.b64encode(zlib.compress(text.encode())).decode()
         if len(packed) <= _MOST_BYTES:
             return packed
-        old = [key for key in kept if "/" in key]
+        kinds = ([key for key in kept if key.startswith(prefix)] for prefix in PREFIXES if prefix.endswith("/"))
+        old = max(kinds, key=lambda keys: len(json.dumps([kept[key] for key in keys])))
+        if not old:
+            return packed  # the status alone is too much: for the API server to refuse
         for key in old[: len(old) // 2 + 1]:
             del kept[key]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Sequence
+from itertools import accumulate
 
 import structlog
 
@@ -12,6 +13,10 @@ from hamgr.fencer.records import FenceRecord, NotOurs, Outcome
 from hamgr.store import Deposed, Leadership, Snapshot, Store
 
 FENCES = "fences/"
+KEPT = 100
+"""Ended fences, at most."""
+_KEPT_ALWAYS = 20  # as many as the status shows
+_KEPT_DISKS = 500  # of all together: each is 2 kB for every new leader to read, and 30 kB of its memory
 
 log = structlog.get_logger(__name__)
 
@@ -19,7 +24,7 @@ log = structlog.get_logger(__name__)
 class EtcdRecords:
     """The RecordStore of a leader. Thread-safe. `keep`: how many ended fences stay (see `surplus`)."""
 
-    def __init__(self, store: Store, leadership: Leadership, keep: int = 100) -> None:
+    def __init__(self, store: Store, leadership: Leadership, keep: int = KEPT) -> None:
         self._store = store
         self._leadership = leadership
         self._keep = keep
@@ -72,11 +77,14 @@ class EtcdRecords:
         return surplus(list(ended.values()), self._keep)
 
 
-def surplus(ended: Sequence[FenceRecord], keep: int) -> list[str]:
-    """The ids of the oldest ended fences beyond `keep`; `ended` is oldest first.
+def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
+    """The ids of the oldest ended fences beyond `keep`, or fewer where they are about many disks; `ended` is oldest
+    first.
 
     The last successful fence of each node stays whatever its age: by it one tells whether the node is back.
     """
+    disks = accumulate(len(record.volumes) for record in reversed(ended))
+    keep = min(keep, max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks)))
     last = {record.target.node: record.id for record in ended if record.fenced_whole_node}
     return [record.id for record in ended[: max(0, len(ended) - keep)] if record.id not in last.values()]
 

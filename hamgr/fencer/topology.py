@@ -151,7 +151,6 @@ class FencingConfig:
     devices: Mapping[str, DeviceConfig] = field(default_factory=dict)
     drivers: frozenset[str] = DEFAULT_DRIVERS
     watchdog_margin_s: float = 2.0
-    keep_history: int = 100
     secrets_namespace: str = "default"  # where `secret/NAME` of a device is
 
     def levels_for(self, node: str) -> tuple[LevelConfig, ...]:

@@ -324,7 +324,7 @@ class Fences:
     def _forget_oldest(self) -> None:
         """The fencer deletes the same ones from etcd."""
         ended = [record for record in self._records.values() if record.outcome is not Outcome.PENDING]
-        for old in surplus(ended, self._config.keep_history):
+        for old in surplus(ended):
             del self._records[old]
 
 

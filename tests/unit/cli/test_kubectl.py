@@ -54,3 +54,11 @@ def test_of_too_many_records_the_latest_are_published():
     assert "events/000000000100" not in found
     with pytest.raises(ValueError, match="it is damaged"):
         unpack("bm90IHppcHBlZA==")
+
+
+def test_large_fences_make_room_themselves_and_leave_the_events() -> None:
+    fences = {f"fences/{number:03}": os.urandom(50_000).hex() for number in range(20)}
+    events = {f"events/{number:012}": "text" for number in range(1000)}
+    found = unpack(pack(fences | events))
+    assert events.keys() | {"fences/019"} <= found.keys()
+    assert "fences/000" not in found

@@ -16,9 +16,10 @@ from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.fencing.fences import Ended, Fences
 from hamgr.controller.nodes.rejoin import Rejoin
+from hamgr.fencer.history import KEPT
 from hamgr.fencer.reasons import Reason, reason
-from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Phase, Target, new_record
-from hamgr.fencer.topology import FencingConfig, LevelConfig
+from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Phase, Target, VolumeRef, new_record
+from hamgr.fencer.topology import LevelConfig
 
 CLUSTER = """
 cluster: t
@@ -289,11 +290,22 @@ def test_the_oldest_fences_are_forgotten_but_none_that_is_under_way_or_a_nodes_l
     under_way = fences.fence_node("n1", WHY, "root")
     last = ended(new_record(Target("n2"), WHY, "root", (VOLUME,)))
     fences.note(last)
-    others = [ended(a_record(), Outcome.FAILED) for _ in range(FencingConfig().keep_history + 2)]
+    others = [ended(a_record(), Outcome.FAILED) for _ in range(KEPT + 2)]
     for record in others:
         fences.note(record)
     kept = [record.id for record in reversed(fences.records)]
     assert kept == [under_way.id, last.id, *(record.id for record in others[2:])]
+
+
+@pytest.mark.parametrize(("disks", "kept"), [(1, 100), (10, 50), (50, 20)])
+def test_of_fences_that_took_many_disks_fewer_are_kept(disks: int, kept: int) -> None:
+    """A hundred fences of a host with fifty databases were 10 MB in etcd."""
+    fences = Leader().fences
+    volumes = tuple(VolumeRef(f"pv-{number}", "driver", "handle") for number in range(disks))
+    made = [ended(replace(a_record(), volumes=volumes), Outcome.FAILED) for _ in range(KEPT + 2)]
+    for record in made:
+        fences.note(record)
+    assert [record.id for record in reversed(fences.records)] == [record.id for record in made[-kept:]]
 
 
 # --- devices -------------------------------------------------------------------------------------------------------

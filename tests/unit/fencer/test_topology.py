@@ -37,7 +37,7 @@ def test_a_level_by_name_keeps_its_settings() -> None:
 
 def test_what_nobody_has_set() -> None:
     config = FencingConfig()
-    assert (config.watchdog_margin_s, config.keep_history) == (2.0, 100)
+    assert config.watchdog_margin_s == 2.0
     assert LevelConfig("node") == LevelConfig("node", (), 60.0, 1, Delay(0.0, 0.0, 0.0), "off")
     assert LevelConfig.from_json({"level": "node"}) == LevelConfig("node")
 
