@@ -1,6 +1,6 @@
 """How long many databases on one host are away when it crashes, in a sandbox of its own.
 
-    python bench/many_databases.py [COUNT] [--nodes N] [--spread] [--dir DIR]
+    python bench/many_databases.py [COUNT] [--nodes N] [--spread] [--rounds] [--dir DIR]
 
 Each is a key-value application that syncs each write to a disk of its own. One counts as back when its pod on another
 node is ready, which it is as soon as it answers there. Afterwards each must have what was written before.
@@ -15,14 +15,20 @@ import socket
 import sys
 import threading
 import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from datetime import datetime
+from math import inf
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 import yaml
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.layout import CLUSTER_NAME, Options
 from hamgr_sandbox.plane import HAMGRD
+from prometheus_client.parser import text_string_to_metric_families
 
 from hamgr.api.events import Event
 from hamgr.clusterfile.load import load_yaml
@@ -30,12 +36,14 @@ from hamgr.executor.registry import Registry
 from hamgr.kube.cache import Cache
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import POD, PVC, Kind, Obj
+from hamgr.kube.nodes import internal_address
+from hamgr.kube.objects import NODE, POD, PVC, Kind, Obj
 from hamgr.kube.pods import is_parked, is_ready, node_of
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 
 PORT = 6380
+_METRICS_PORT = 9433
 _IDLE_S = 30.0
 _TOLD = ("node", "transition", "transition_ended", "fence", "fenced", "fencing_held")
 
@@ -43,10 +51,11 @@ _TOLD = ("node", "transition", "transition_ended", "fence", "fenced", "fencing_h
 class Stage:
     """The sandbox, and what is seen of the databases in it."""
 
-    def __init__(self, directory: Path, nodes: int, count: int, *, spread: bool = False) -> None:
-        """spread: the databases are on all nodes, not on one."""
+    def __init__(self, directory: Path, nodes: int, count: int, *, spread: bool = False, metrics: bool = False) -> None:
+        """spread: the databases are on all nodes, not on one. metrics: the daemons measure, which costs memory."""
         self._spread = spread
-        self.sandbox = Sandbox(directory, Options(nodes=nodes))
+        settings: dict[str, object] = {"metrics": {"listen": f"0.0.0.0:{_METRICS_PORT}"}} if metrics else {}
+        self.sandbox = Sandbox(directory, Options(nodes=nodes, hamgrd_settings=settings))
         self.names = [f"db{number:03}" for number in range(count)]
         self.ready: dict[str, tuple[str, str, float]] = {}  # database: node, address, since when
         self._lock = threading.Lock()
@@ -136,6 +145,18 @@ class Stage:
         """How many standbys wait for their disk."""
         return sum(map(is_parked, self.kube.list(POD.collection("default")).items))
 
+    def rounds(self) -> Counter[float]:
+        """How many rounds of the leaders' loops have taken at most so many seconds, on the nodes but the host."""
+        counts: Counter[float] = Counter()
+        for name in set(self.sandbox.node_names) - {self.host}:
+            address = internal_address(self.kube.get(NODE.path(name)))
+            with urlopen(f"http://{address}:{_METRICS_PORT}/metrics", timeout=10) as answer:
+                families = text_string_to_metric_families(answer.read().decode())
+            for sample in (sample for family in families for sample in family.samples):
+                if sample.name == "hamgr_round_duration_seconds_bucket":
+                    counts[float(sample.labels["le"])] += int(sample.value)
+        return counts
+
     def down(self) -> None:
         self._cache.stop()
         self.store.close()
@@ -148,21 +169,36 @@ def main() -> None:
     parser.add_argument("count", type=int, nargs="?", default=50)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--spread", action="store_true", help="the databases are on all nodes, of which one crashes")
+    parser.add_argument("--rounds", action="store_true", help="tell how long the rounds of the leader's loop took")
     parser.add_argument("--dir", type=Path, default=Path("build/many-databases"))
     options = parser.parse_args()
-    stage = Stage(options.dir, options.nodes, options.count, spread=options.spread)
+    stage = Stage(options.dir, options.nodes, options.count, spread=options.spread, metrics=options.rounds)
     try:
         stage.up()
         stage.wait(lambda: len(stage.running()) == options.count, "all databases ready")
         stage.wait(lambda: stage.count_parked() == options.count, "all standbys parked")
         time.sleep(15)  # until their kubelets have reported the disks
         before = {name: stage.say(found[1], f"SET key {name}") for name, found in stage.running().items()}
-        _idle_cost(stage)
-        _play(stage)
+        for title, part in (("idle", _idle_cost), ("in the failover", _play)):
+            with _rounds_told(stage, title) if options.rounds else nullcontext():
+                part(stage)
         kept = sum(stage.say(found[1], "GET key").endswith(name) for name, found in stage.running().items())
         print(f"{kept} of {len(before)} have what was written before", flush=True)
     finally:
         stage.down()
+
+
+@contextmanager
+def _rounds_told(stage: Stage, title: str) -> Iterator[None]:
+    before = stage.rounds()
+    yield
+    made = stage.rounds() - before
+
+    def bound(share: float) -> float:
+        return min(seconds for seconds, count in made.items() if count >= share * made[inf])
+
+    print(f"{made[inf]} rounds {title}: half within {bound(0.5):g} s, 99 % within {bound(0.99):g} s,"
+          f" {made[inf] - made[0.2]} above 0.2 s", flush=True)  # fmt: skip
 
 
 def _idle_cost(stage: Stage) -> None:

@@ -60,6 +60,9 @@ def _kill(stage: DemoCluster) -> str:
 
 
 def _kill_and_await(stage: DemoCluster) -> None:
+    """What has crashed on its standby's node as well stays where it is: so earlier runs are forgotten first."""
+    stage.order("cleanup")
+    stage.wait(stage.quiet, _PATIENCE_S, stage.calm)
     name = _kill(stage)
     stage.wait(lambda: (pod := stage.pod_states()[name]).restarts and pod.state == "ready", 30, "its restart")
 

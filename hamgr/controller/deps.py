@@ -61,5 +61,6 @@ class ControllerDeps:
     alerts: AlertSender | None = None
     listeners: tuple[Listener, ...] = ()  # hear what the leader has recorded, as the alerts do
     on_refused: Callable[[str], None] = lambda _target: None  # a write to etcd or kubernetes, since we do not lead
+    on_round: Callable[[float], None] = lambda _took_s: None  # of the leader's, without the wait for events
     clock: Callable[[], float] = boottime
     now: Callable[[], float] = time.time

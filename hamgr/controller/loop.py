@@ -115,6 +115,13 @@ class Controller:
         if session is None:
             self._campaign(any(isinstance(event, Vacancy) for event in events))
             return
+        began = self._deps.clock()
+        try:
+            self._lead(session, events)
+        finally:
+            self._deps.on_round(self._deps.clock() - began)
+
+    def _lead(self, session: LeaderSession, events: list[Event]) -> None:
         self._leadership.keep()
         if self._deps.store.resets != session.resets:
             raise Deposed("etcd was restored from a backup: everything is read anew")

@@ -14,6 +14,7 @@ from hamgr.api.incidents import seconds
 from hamgr.fencer.level_table import LEVELS
 
 _QUICK = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0)
+_ROUNDS = (0.01, 0.025, 0.05, 0.1, 0.2, 0.3, 0.5, 0.75, 1.0, 2.0, 4.0)
 _SLOW = (0.1, 0.25, 0.5, 1.0, 2.0, 3.0, 5.0, 7.5, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0)
 
 
@@ -48,6 +49,12 @@ class Measures:
             "hamgr_transition_duration_seconds",
             "How long transitions took, those that were left off included.",
             buckets=_SLOW,
+            registry=registry,
+        )
+        self._rounds = Histogram(
+            "hamgr_round_duration_seconds",
+            "How long rounds of the leader's control loop took: for so long events and requests have to wait.",
+            buckets=_ROUNDS,
             registry=registry,
         )
         self._etcd = Histogram(
@@ -90,6 +97,10 @@ class Measures:
                 self._operations.labels(data["task"], data["agent"]).observe(data["took_ms"] / 1000)
             case "transition_ended":
                 self._transitions.observe(data["took_s"])
+
+    def round_made(self, took_s: float) -> None:
+        """The leader's control loop has gone round."""
+        self._rounds.observe(took_s)
 
     def etcd_answered(self, after_s: float) -> None:
         """etcd has answered a request."""

@@ -336,6 +336,7 @@ def _controller(
         alerts=alerts,
         listeners=() if measures is None else (measures.take,),
         on_refused=ignore if measures is None else measures.refused,
+        on_round=ignore if measures is None else measures.round_made,
     )
     return Controller(_controller_settings(settings), deps)
 

@@ -11,11 +11,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
 from hamgr.cib import history
-from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Node, NvSet, ResourceHistory
+from hamgr.cib.model import Cib, Node, NvSet
 from hamgr.cib.scores import INFINITY
-from hamgr.executor.ocf import Ocf
-from hamgr.scheduler.unpack.status import unpack
+from hamgr.controller.present import present
 
 
 def leaving(cib: Cib, cluster_state: Iterable[str]) -> tuple[str, ...]:
@@ -48,28 +46,11 @@ def running(cib: Cib, now: int) -> dict[str, tuple[str, ...]]:
     What is being stopped runs, and so may what has to be looked for, though the scheduler knows of neither: it would
     wait for the answer.
     """
-    work = unpack(_without_empty_probes(cib), now)
-    found = {node.name: [rsc.history_id for rsc in node.running] for node in work.nodes}
+    found = {node.name: [rsc.history_id for rsc in node.running] for node in present(cib, now).nodes}
     for state in cib.node_states:
         unsure = (entry.id for entry in state.resources if history.is_unsure(entry))
         found.setdefault(state.name, []).extend(unsure)
     return {node: tuple(dict.fromkeys(names)) for node, names in found.items()}
-
-
-def _without_empty_probes(cib: Cib) -> Cib:
-    """With ten nodes, nine of ten histories say no more than that a probe has found nothing, and take as long to read.
-
-    Only of a resource that was migrated can that tell something about another node.
-    """
-    entries = (entry for state in cib.node_states for entry in state.resources)
-    migrated = {base_of(entry.id) for entry in entries if any(op.migrate_source for op in entry.ops)}
-
-    def tells(entry: ResourceHistory) -> bool:
-        found = {(op.operation, op.interval_ms, op.op_status, op.rc) for op in entry.ops}
-        return found != {("monitor", 0, history.DONE, Ocf.NOT_RUNNING)} or base_of(entry.id) in migrated
-
-    states = (replace(state, resources=tuple(filter(tells, state.resources))) for state in cib.node_states)
-    return replace(cib, node_states=tuple(states))
 
 
 def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:

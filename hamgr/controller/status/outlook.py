@@ -17,12 +17,12 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.controller.parts import Parts
+from hamgr.controller.present import present
 from hamgr.controller.status.health import Stranded
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, accounts_of
 from hamgr.scheduler.state.constants import PROMOTED
 from hamgr.scheduler.state.working_set import WorkingSet
-from hamgr.scheduler.unpack.status import unpack
 
 _AGAIN_S = 10.0
 _BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
@@ -40,7 +40,7 @@ def stranded_without(cib: Cib, configuration: Cib, node: str, now: int) -> dict[
 
     configuration: as the cluster file has it. What that binds to one node is meant to be down with it.
     """
-    here = _alone_on(unpack(cib, now), node)
+    here = _alone_on(present(cib, now), node)
     if not here:
         return {}
     without = _without(cib, node)

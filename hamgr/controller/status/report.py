@@ -35,6 +35,7 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.bars import Bars, bar_id
 from hamgr.controller.placement.node_constraints import SHARED, WAITS, is_ours
+from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
 from hamgr.controller.status.health import Insight, Lasting, Patience, assess, needing_reasons
 from hamgr.controller.status.outlook import Outlook, Submit, at_once
@@ -50,7 +51,6 @@ from hamgr.kube.pods import is_parked, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
-from hamgr.scheduler.unpack.status import unpack
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.store.values import encode
@@ -172,7 +172,7 @@ class Reporter:
         if self._cluster.configuration is None:
             return base.with_findings(self._noticed())
         cib = self._cluster.cib()
-        work = unpack(cib, int(self._now()))
+        work = present(cib, int(self._now()))
         nodes = tuple(self._node(node) for node in work.nodes)
         resources = tuple(self._resource(rsc) for rsc in work.resources if not _hidden_orphan(rsc))
         leaves = [leaf for rsc in work.resources for leaf in rsc.leaves()]

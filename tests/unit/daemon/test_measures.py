@@ -61,6 +61,7 @@ def test_what_a_leader_records_is_measured() -> None:
         ("leader", {}),
     ):
         measures.take(Event(AT, code, "", "info", "n1", "db", data))
+    measures.round_made(0.15)
     measures.etcd_answered(0.002)
     measures.kubernetes_answered("GET", 0.02)
     measures.refused("etcd")
@@ -71,6 +72,7 @@ def test_what_a_leader_records_is_measured() -> None:
     assert (outcomes["volume", "succeeded"], outcomes["node", "failed"], outcomes["node", "succeeded"]) == (1, 1, 0)
     assert found["hamgr_operation_duration_seconds_sum"] == {("mariadb", "start"): 1.5}
     assert found["hamgr_transition_duration_seconds_count"][()] == 1.0
+    assert found["hamgr_round_duration_seconds_sum"][()] == 0.15
     assert found["hamgr_etcd_request_duration_seconds_count"][()] == 1.0
     assert found["hamgr_kube_request_duration_seconds_count"] == {("GET",): 1.0}
     assert found["hamgr_refused_writes_total"] == {("etcd",): 1.0, ("kubernetes",): 0.0}
