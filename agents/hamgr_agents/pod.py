@@ -76,7 +76,7 @@ from hamgr.kube.volumes import (
 from hamgr_agents.departure import why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
 from hamgr_agents.observation import Due, access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
-from hamgr_agents.parking import let_it_wait, why_not_park
+from hamgr_agents.parking import let_it_wait, standby_in_the_way, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
     TemplateError,
@@ -93,6 +93,7 @@ from hamgr_agents.pod_template import (
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
 
 _CONNECT_S = 1.0
+_ROOM_S = 0.2  # between two looks at a standby that is on its way out
 _ASK_AGAIN_S = 0.2  # an application that is starting
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
@@ -154,12 +155,14 @@ ACTIONS = (
 class _Begun:
     """What a start has come to. made: UIDs of the pods that it has created. full: which disk is, for a pod that had to
     go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
-    last_resort: the node was chosen though its kubelet does not work, so no other can have it."""
+    last_resort: the node was chosen though its kubelet does not work, so no other can have it. displaced: the
+    standby that it has sent away for its room, until that is gone."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
     crashed_at: float = 0.0
     last_resort: bool = False
+    displaced: Obj | None = None
 
 
 class Turns:
@@ -279,7 +282,8 @@ class PodAgent(Agent):
         if judged.state is PodState.TERMINATING:
             return f"an earlier pod {name} is still being stopped"
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
-            return ActionResult(Ocf.ERR_GENERIC, judged.why)  # another one would fare no better here
+            # Without more room another one would fare no better here.
+            return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
         if judged.state is PodState.ENDED or _is_outdated_standby(pod, wanted):
             delete_gracefully(access(ctx).kube, pod)
             return f"an earlier pod {name} has to go first"
@@ -298,6 +302,23 @@ class PodAgent(Agent):
         if judged.restarts and (why := self._why_it_crashes(ctx, pod, judged, begun)):
             return why
         return self._progress(ctx, pod, judged)
+
+    def _make_room(self, ctx: ActionContext, pod: Obj, begun: _Begun) -> Due | None:
+        """A step towards another try of a pod that has ended at once; None: no standby is in its way."""
+        kube = access(ctx).kube
+        if begun.displaced is None:
+            if (standby := standby_in_the_way(ctx, pod)) is None:
+                return None
+            delete_gracefully(kube, standby)
+            ctx.log.warning("standby_displaced", pod=name_of(standby), why=judge_pod(pod).why)
+            begun.displaced = standby
+        name = name_of(begun.displaced)
+        left = find(kube, name, ctx.text("namespace"))
+        if left is None or uid_of(left) != uid_of(begun.displaced) or is_over(left):
+            delete_gracefully(kube, pod)
+            begun.made.discard(uid_of(pod))
+            begun.displaced = None
+        return Due(f"parked pod {name} has to make room for {name_of(pod)}", _ROOM_S)
 
     def _why_it_crashes(self, ctx: ActionContext, pod: Obj, judged: Judgment, begun: _Begun) -> str:
         """Of a pod whose containers end again and again: what is waited for; empty: nothing.

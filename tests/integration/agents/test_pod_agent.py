@@ -995,6 +995,26 @@ def test_a_pod_that_its_kubelet_rejects_is_a_failure_of_this_node_at_once(
     assert uid_of(pod(world.kube, "db-n1")) != refused
 
 
+@pytest.mark.parametrize(
+    ("lacking", "serves", "gives_way"),
+    [("pods", True, True), ("memory", True, True), ("cpu", True, False), ("pods", False, False)],
+)
+def test_a_standby_makes_room_for_a_start_if_that_helps_and_it_is_not_needed_itself(
+    world: ScriptedCluster, context: Context, agent: PodAgent, lacking: str, serves: bool, gives_way: bool
+) -> None:
+    world.add_volume("data")
+    other = WITH_DISK | {"containers": [{"name": "main", "image": "i", "resources": {"requests": {"memory": "1Gi"}}}]}
+    assert agent.perform("start", context("other", "n1", template=other)).rc is Ocf.OK
+    assert agent.perform("park", context("other", "n2", template=other)).rc is Ocf.OK
+    if not serves:
+        world.script.unready.add("other-n1")
+        wait_until(lambda: not is_ready(pod(world.kube, "other-n1")))
+    world.script.full["n2"] = (1, f"OutOf{lacking}")
+    result = agent.perform("start", context("db", "n2", template=PLAIN))
+    assert (result.rc is Ocf.OK, gone(world.kube, "other-n2")) == (gives_way, gives_way)
+    assert not is_terminating(pod(world.kube, "other-n1"))
+
+
 def test_a_refusal_by_the_api_server_is_waited_for_and_an_invalid_template_is_not(
     world: ScriptedCluster, context: Context, agent: PodAgent, kube: Kube, monkeypatch: pytest.MonkeyPatch
 ) -> None:
