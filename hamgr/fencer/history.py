@@ -8,6 +8,7 @@ from itertools import accumulate
 
 import structlog
 
+from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, NotOurs, Outcome
 from hamgr.store import Deposed, Leadership, Snapshot, Store
@@ -17,6 +18,7 @@ KEPT = 100
 """Ended fences, at most."""
 _KEPT_ALWAYS = 20  # as many as the status shows
 _KEPT_DISKS = 500  # of all together: each is 2 kB for every new leader to read, and 30 kB of its memory
+_COUNTED_S = 86_400.0  # far above any sensible fence-loop-interval
 
 log = structlog.get_logger(__name__)
 
@@ -81,12 +83,19 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
     """The ids of the oldest ended fences beyond `keep`, or fewer where they are about many disks; `ended` is oldest
     first.
 
-    The last successful fence of each node stays whatever its age: by it one tells whether the node is back.
+    The last successful fence of each node stays whatever its age: by it one tells whether the node is back. Nor
+    do disks push out that a node was switched off lately: the guard against a loop of fences counts these.
     """
     disks = accumulate(len(record.volumes) for record in reversed(ended))
-    keep = min(keep, max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks)))
+    small = max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks))
     last = {record.target.node: record.id for record in ended if record.fenced_whole_node}
-    return [record.id for record in ended[: max(0, len(ended) - keep)] if record.id not in last.values()]
+
+    def stays(record: FenceRecord, later: int) -> bool:
+        is_switched = record.fenced_whole_node and spec_of(record).proves_node_off
+        counts = is_switched and ended[-1].started_at - record.started_at < _COUNTED_S
+        return record.id in last.values() or (later < keep and (later < small or counts))
+
+    return [record.id for at, record in enumerate(ended, 1) if not stays(record, len(ended) - at)]
 
 
 def records_of(snapshot: Snapshot, unusable: dict[str, str] | None = None) -> list[FenceRecord]:

@@ -308,6 +308,17 @@ def test_of_fences_that_took_many_disks_fewer_are_kept(disks: int, kept: int) ->
     assert [record.id for record in reversed(fences.records)] == [record.id for record in made[-kept:]]
 
 
+def test_they_do_not_push_out_how_often_a_node_was_switched_off_lately() -> None:
+    fences = Leader().fences
+    volumes = tuple(VolumeRef(f"pv-{number}", "driver", "handle") for number in range(50))
+    offs = [ended(new_record(Target("n2"), WHY, "root", (LevelConfig("node"),))) for _ in range(4)]
+    offs[0] = replace(offs[0], started_at=offs[0].started_at - 2 * 86400)
+    failed = [ended(new_record(Target("n1"), WHY, "root", (VOLUME,)), Outcome.FAILED) for _ in range(30)]
+    for record in (*offs, *failed):
+        fences.note(replace(record, volumes=volumes))
+    assert {record.id for record in fences.records} == {record.id for record in (*offs[1:], *failed[-20:])}
+
+
 # --- devices -------------------------------------------------------------------------------------------------------
 
 PDU = "fencing: {devices: [{id: pdu, agent: fence_x}, {id: bad, agent: fence_x, params: {pcmk_host_map: n1}}]}"
