@@ -29,6 +29,10 @@ from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.shared import StoredRecord
 from hamgr.store.values import Snapshot
 
+_OVERDUE_S = 0.5
+"""No action begins while the renewal of the lead is so late: Python runs one thread at a time, and beside 32 busy
+workers a tenth of a second of the control loop's work takes longer than the lease lasts."""
+
 
 @dataclass(frozen=True, slots=True)
 class Past:
@@ -80,6 +84,7 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
+        may_begin=lambda: leadership.renews_in_s() > -_OVERDUE_S,
     )
     return Parts(
         settings=settings,

@@ -108,7 +108,7 @@ class LeaderSession:
             others=self._troubles_elsewhere,
         )
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
-        self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit)
+        self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, parts.cluster_state.flush)
         self._watches: list[Watch] = []
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
@@ -127,7 +127,7 @@ class LeaderSession:
         self._leadership.keep()
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
         self._background.begin(self._parts.cluster.namespaces, disks)
-        self._requests.take(snapshots[REQUESTS])
+        self._requests.note(snapshots[REQUESTS])
         for prefix in (MEMBERS, PROMISES, HOSTS, CONFIG, REQUESTS):
             self._watches.append(self._deps.store.watch(snapshots[prefix], self._on_store))
 
@@ -179,7 +179,8 @@ class LeaderSession:
     @property
     def idle(self) -> bool:
         """Nothing is under way, and nothing has to be decided."""
-        return self._background.stamping.done and self._parts.transitions.idle and not self.fences_under_way
+        decided = self._parts.transitions.idle and self._requests.idle
+        return self._background.stamping.done and decided and not self.fences_under_way
 
     @property
     def calm(self) -> bool:
@@ -197,6 +198,8 @@ class LeaderSession:
             self._leadership.keep()
             self._stirred = True
         self._stirred = self._stirred or not self.calm
+        self._requests.advance()
+        self._leadership.keep()
         if self._background.stamping.done:
             self._audit()
             self._leadership.keep()
@@ -277,7 +280,7 @@ class LeaderSession:
             self._configure(self._deps.store.read(CONFIG))
             self._parts.transitions.reschedule("the configuration has changed")
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):
-            self._requests.take()
+            self._requests.note()
 
     def _configure(self, snapshot: Snapshot) -> None:
         """Take over the applied cluster file; one that this version cannot read leaves the last one in force."""

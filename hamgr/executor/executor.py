@@ -127,8 +127,11 @@ class Executor:
         workers: int,
         clock: Callable[[], float] = time.monotonic,
         may_act: Callable[[], bool] = lambda: True,
+        may_begin: Callable[[], bool] = lambda: True,
     ) -> None:
-        """may_act: whether the world may still be changed from here; once it says no, actions count as cancelled."""
+        """may_act: whether the world may still be changed from here; once it says no, actions count as cancelled.
+        may_begin: while it says no, what runs goes on and the rest waits."""
+        self._may_begin = may_begin
         self._registry = registry
         self._may_act = may_act
         self._on_result = on_result
@@ -324,7 +327,7 @@ class Executor:
     def _dispatch(self, now: float) -> list[_Run]:
         """What counts as running from now on, and needs a thread."""
         begun = []
-        while self._ready and self._free > 0 and self._may_act():
+        while self._ready and self._free > 0 and self._may_act() and self._may_begin():
             run = self._ready.popleft()
             if run.over:
                 continue

@@ -13,7 +13,7 @@ import queue
 import socket
 import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -188,14 +188,14 @@ class RequestQueue:
         self._leadership = leadership
         self._leases: dict[str, int] = {}
 
-    def take(self, snapshot: Snapshot | None = None) -> list[Request]:
+    def take(self, snapshot: Snapshot | None = None) -> Iterator[Request]:
         """All waiting requests, oldest first, each handed out once. Raises Deposed, StoreUnavailable.
 
+        Each is taken only when the iterator comes to it: the others stay in etcd, for the next leader if need be.
         `snapshot` spares the read when the caller has just read `requests/` or more.
         """
         snapshot = self._store.read(REQUESTS) if snapshot is None else snapshot
         waiting = [item for item in snapshot.entries.items() if item[0].startswith(REQUESTS)]
-        taken = []
         for key, entry in sorted(waiting, key=lambda item: item[1].create_revision):
             request = _parse(key.removeprefix(REQUESTS), entry.value)
             receipt = {"state": "taken", "by": self._leadership.node}
@@ -208,8 +208,7 @@ class RequestQueue:
             except (CompareFailed, LeaseLost):
                 continue  # withdrawn or expired in the meantime
             self._leases[request.id] = entry.lease
-            taken.append(request)
-        return taken
+            yield request
 
     def progress(self, request_id: str, body: Json) -> bool:
         """Tell the requester something on the way; whether there is one any more. Raises Deposed, StoreUnavailable."""

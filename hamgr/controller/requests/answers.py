@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import structlog
@@ -12,11 +13,12 @@ from hamgr.api.exits import Exit
 from hamgr.controller.requests.handlers import Following, Inquiry, RequestHandlers, exit_code_of
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.kube.errors import KubeError
-from hamgr.store.errors import StoreError
+from hamgr.store.errors import StoreError, StoreUnavailable
 from hamgr.store.requests import Request, RequestQueue
 from hamgr.store.values import Snapshot
 
 _MOST_FOLLOWERS = 8
+_SLICE_S = 0.2  # of a round, and one more request
 
 log = structlog.get_logger(__name__)
 
@@ -28,17 +30,37 @@ class NobodyListens(Exception):
 class RequestAnswers:
     """Answers everything that is asked of the leader. Used by the control thread alone."""
 
-    def __init__(self, queue: RequestQueue, handlers: RequestHandlers, submit: Callable[..., Any]) -> None:
-        """submit: has a function called beside the control loop."""
+    def __init__(
+        self, queue: RequestQueue, handlers: RequestHandlers, submit: Callable[..., Any], record: Callable[[], bool]
+    ) -> None:
+        """submit: has a function called beside the control loop. record: as `ClusterState.flush`."""
+        self._record = record
+        self._waiting: Iterator[Request] | None = None
         self._queue = queue
         self._handlers = handlers
         self._submit = submit
         self._followers: list[threading.Thread] = []
 
-    def take(self, snapshot: Snapshot | None = None) -> None:
-        """Answer all that are waiting. snapshot: as in `RequestQueue.take`. Raises StoreError."""
-        for request in self._queue.take(snapshot):
-            self._carry_out(request)
+    @property
+    def idle(self) -> bool:
+        """Whether no request is known to wait."""
+        return self._waiting is None
+
+    def note(self, snapshot: Snapshot | None = None) -> None:
+        """There are requests, for `advance` to answer. snapshot: as in `RequestQueue.take`."""
+        self._waiting = self._queue.take(snapshot)
+
+    def advance(self) -> None:
+        """Answer some of those that wait. Raises StoreError.
+
+        Each may cost a question to the scheduler, and the lease and lost nodes have to be seen to in between.
+        """
+        began = time.monotonic()
+        while self._waiting is not None and time.monotonic() - began < _SLICE_S:
+            if (request := next(self._waiting, None)) is None:
+                self._waiting = None
+            else:
+                self._carry_out(request)
 
     def _carry_out(self, request: Request) -> None:
         try:
@@ -52,6 +74,8 @@ class RequestAnswers:
             log.exception("request_failed", kind=request.kind)
             self._queue.refuse(request.id, f"the leader could not carry out {request.kind}: its log says why")
             return
+        if not self._record():  # who is told that it is done can count on the next leader, too
+            raise StoreUnavailable(f"etcd has not taken what {request.kind} has changed")
         if isinstance(answer, Following):
             self._follow(request, answer)
         elif isinstance(answer, Inquiry):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import Any
 
 from hamgr.api.incidents import interrupts, stops
@@ -108,9 +109,9 @@ def _is_on(roles: Mapping[str, str], node: str, role: str) -> bool:
     return node in roles and role in ("", roles[node])
 
 
-def _is_settled(cib: Cib, resource: str, now: int) -> bool:
-    """Whether the scheduler has nothing left to do about it: a set gets where it is going in several transitions."""
-    return {base_of(line.resource) for line in schedule(cib, now).summary}.isdisjoint(parts(cib, resource))
+def _unsettled(cib: Cib, now: int) -> set[str]:
+    """What the scheduler has something left to do about: a set gets where it is going in several transitions."""
+    return {base_of(line.resource) for line in schedule(cib, now).summary}
 
 
 def fulfilled(
@@ -127,15 +128,16 @@ def fulfilled(
     if not once:
         return overrides
     cib, busy = assemble(), frozenset(moving())
+    there, unsettled = cache(partial(places, cib, now)), cache(partial(_unsettled, cib, now))  # once for all orders
     for name, order in once.items():
-        resource = order.resource if isinstance(order, Override) else name.split("/")[1]
-        if busy.intersection(parts(cib, resource)):
+        primitives = parts(cib, order.resource if isinstance(order, Override) else name.split("/")[1])
+        if busy.intersection(primitives):
             continue
+        roles = roles_of(there(), primitives)
         if isinstance(order, Override):
-            is_there = _is_on(runs(cib, resource, now), order.node, order.role)
-            is_done = is_there is (order.score > 0) and _is_settled(cib, resource, now)
+            is_done = _is_on(roles, order.node, order.role) is (order.score > 0) and unsettled().isdisjoint(primitives)
         else:
-            is_done = not runs(cib, resource, now)  # a restart: it is stopped, and may run again
+            is_done = not roles  # a restart: it is stopped, and may run again
         if is_done:
             overrides = overrides.without(name)
     return overrides

@@ -376,13 +376,13 @@ def test_whoever_gives_up_learns_what_becomes_of_the_request(store, leadership, 
 
     def impatient(_self, _ticket, _timeout_s):
         if taken:
-            inbox.take()
+            list(inbox.take())
         raise KeyboardInterrupt
 
     monkeypatch.setattr(Requests, "wait", impatient)
     assert main(["fence", "n2", "--yes"]) == 130
     assert told in capsys.readouterr().err
-    assert inbox.take() == []
+    assert list(inbox.take()) == []
 
 
 def test_waiting_for_a_leader_is_not_silent(store, capsys):

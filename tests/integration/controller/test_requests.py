@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import time
+
 import pytest
 from fixtures.waiting import wait_until
 
-from hamgr.store.requests import RequestRefused
+from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.store.requests import RequestQueue, RequestRefused, Requests
 
 pytestmark = pytest.mark.etcd
 
@@ -317,3 +320,32 @@ def test_a_node_that_is_taken_out_of_the_file_is_emptied_first(site):
     wait_until(lambda: site.agent.where("db") in ({"n2"}, {"n3"}))
     wait_until(lambda: [node.name for node in site.status().nodes] == ["n2", "n3"])
     assert site.store.get("state/nodes/n1") is None
+
+
+def test_what_was_answered_is_on_record_by_then(site, monkeypatch):
+    site.whole()
+    answer, recorded = RequestQueue.answer, []
+
+    def looking(queue, request_id, body):
+        recorded.append("cli-ban-db-on-n2" in str(site.store.get("state/overrides")))
+        answer(queue, request_id, body)
+
+    monkeypatch.setattr(RequestQueue, "answer", looking)
+    site.ask("ban", {"resource": "db", "node": "n2"})
+    assert recorded == [True]
+
+
+def test_many_slow_requests_at_once_are_all_answered_by_the_same_leader(site, monkeypatch):
+    """In a large cluster each takes some tenths of a second."""
+    site.whole()
+    token, carry_out = site.store.get("leader").create_revision, RequestHandlers.carry_out
+
+    def slowly(handlers, request):
+        time.sleep(0.5)
+        return carry_out(handlers, request)
+
+    monkeypatch.setattr(RequestHandlers, "carry_out", slowly)
+    requests = Requests(site.store)
+    tickets = [requests.submit("attribute", {"node": "n1", "name": f"a{n}", "value": "1"}) for n in range(12)]
+    assert [requests.wait(ticket, 30) for ticket in tickets] == [{}] * 12
+    assert site.store.get("leader").create_revision == token

@@ -31,7 +31,7 @@ def leadership(store: Store) -> Leadership:
 def test_request_progress_and_answer(store: Store, leadership: Leadership) -> None:
     requests, inbox = Requests(store), RequestQueue(store, leadership)
     ticket = requests.submit("fence", {"target": "n2"})
-    (request,) = inbox.take()
+    (request,) = list(inbox.take())
     assert (request.id, request.kind, request.body) == (ticket.id, "fence", {"target": "n2"})
     assert "@" in request.by
     steps: list[object] = []
@@ -52,7 +52,7 @@ def test_requests_are_taken_once_and_in_order(store: Store, leadership: Leadersh
     requests, inbox = Requests(store), RequestQueue(store, leadership)
     tickets = [requests.submit("move", number) for number in range(3)]
     assert [request.id for request in inbox.take()] == [ticket.id for ticket in tickets]
-    assert inbox.take() == []
+    assert list(inbox.take()) == []
 
 
 def test_a_refusal_carries_its_sentence_and_exit_code(store: Store, leadership: Leadership) -> None:
@@ -68,7 +68,7 @@ def test_a_refusal_carries_its_sentence_and_exit_code(store: Store, leadership: 
 def test_waiting_says_how_far_a_request_came(store: Store, leadership: Leadership) -> None:
     requests, inbox = Requests(store), RequestQueue(store, leadership)
     ticket = requests.submit("move", {})
-    inbox.take()
+    list(inbox.take())
     with pytest.raises(RequestTimeout, match="leader on n1 took the request"):
         requests.wait(ticket, 0.1)
 
@@ -79,16 +79,16 @@ def test_a_request_that_nobody_took_in_time_is_never_carried_out(store: Store, l
     ticket = requests.submit("fence", {"target": "n2"})
     with pytest.raises(RequestTimeout, match=r"no leader took the request .* nothing was done"):
         requests.wait(ticket, 0.1)
-    assert inbox.take() == []
+    assert list(inbox.take()) == []
 
 
 def test_only_what_nobody_has_taken_can_be_called_off(store: Store, leadership: Leadership) -> None:
     requests, inbox = Requests(store), RequestQueue(store, leadership)
     waiting = requests.submit("move", {})
     assert requests.call_off(waiting)
-    assert inbox.take() == []
+    assert list(inbox.take()) == []
     taken = requests.submit("move", {})
-    (request,) = inbox.take()
+    (request,) = list(inbox.take())
     assert not requests.call_off(taken)
     inbox.answer(request.id, "done")
     assert requests.wait(taken, 30) == "done"
@@ -98,9 +98,9 @@ def test_requests_and_their_answers_vanish_with_the_requester(store: Store, lead
     requests, inbox = Requests(store), RequestQueue(store, leadership)
     abandoned = requests.submit("move", {})
     store.revoke(abandoned.lease)
-    assert inbox.take() == []
+    assert list(inbox.take()) == []
     gone = requests.submit("move", {})
-    (request,) = inbox.take()
+    (request,) = list(inbox.take())
     store.revoke(gone.lease)
     inbox.answer(request.id, "nobody listens")
     assert store.read("requests/").values == store.read("responses/").values == {}
@@ -110,7 +110,7 @@ def test_only_the_leader_takes(store: Store, leadership: Leadership) -> None:
     ticket = Requests(store).submit("move", {})
     store.transact(deletes=["leader"])
     with pytest.raises(Deposed):
-        RequestQueue(store, leadership).take()
+        list(RequestQueue(store, leadership).take())
     successor = Leadership(store, "n2")
     assert successor.campaign() is not None
     assert [request.id for request in RequestQueue(store, successor).take()] == [ticket.id]
@@ -134,7 +134,7 @@ def test_event_log_is_bounded_numbered_and_continued_by_the_next_leader(store: S
 def test_who_has_gone_is_told_nothing_more_and_the_leader_notices(store: Store, leadership: Leadership) -> None:
     requests, queue = Requests(store), RequestQueue(store, leadership)
     ticket = requests.submit("trace", {})
-    (taken,) = queue.take()
+    (taken,) = list(queue.take())
     assert queue.progress(taken.id, {"steps": []})
     requests.leave(ticket)
     assert not queue.progress(taken.id, {"steps": []})
@@ -143,7 +143,7 @@ def test_who_has_gone_is_told_nothing_more_and_the_leader_notices(store: Store, 
 def test_a_leader_that_leads_no_more_is_not_waited_for(store: Store, leadership: Leadership) -> None:
     requests, queue = Requests(store), RequestQueue(store, leadership)
     ticket = requests.submit("trace", {})
-    queue.take()
+    list(queue.take())
     threading.Timer(0.3, leadership.resign).start()
     with pytest.raises(LeaderGone, match="had taken the request \\(trace\\) and leads no more"):
         requests.wait(ticket, 60.0, while_led=True)

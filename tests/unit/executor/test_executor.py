@@ -572,3 +572,14 @@ def test_an_action_is_not_begun_again_once_its_leader_leads_no_more() -> None:
     time.sleep(0.3)
     assert len(agent.calls) == 1
     executor.close(5)
+
+
+def test_nothing_begins_while_the_control_loop_needs_the_processor() -> None:
+    agent, results, in_time = Scripted(), queue.Queue[OpResult](), threading.Event()
+    executor = Executor(Registry({"scripted": agent}), results.put, ExecutorDeps(), workers=1, may_begin=in_time.is_set)
+    executor.run(op("start"))
+    time.sleep(0.3)
+    assert agent.calls == []
+    in_time.set()
+    assert results.get(timeout=20).rc is Ocf.OK
+    executor.close(5)
