@@ -93,6 +93,7 @@ from hamgr_agents.pod_template import (
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
 
 _CONNECT_S = 1.0
+_ROOM_WITHIN_S = 10.0
 _ROOM_S = 0.2  # between two looks at a standby that is on its way out
 _ASK_AGAIN_S = 0.2  # an application that is starting
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
@@ -156,13 +157,14 @@ class _Begun:
     """What a start has come to. made: UIDs of the pods that it has created. full: which disk is, for a pod that had to
     go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
     last_resort: the node was chosen though its kubelet does not work, so no other can have it. displaced: the
-    standby that it has sent away for its room, until that is gone."""
+    standby that it has sent away for its room, until that is gone; room_by: when it gives that up."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
     crashed_at: float = 0.0
     last_resort: bool = False
     displaced: Obj | None = None
+    room_by: float = inf
 
 
 class Turns:
@@ -304,8 +306,12 @@ class PodAgent(Agent):
         return self._progress(ctx, pod, judged)
 
     def _make_room(self, ctx: ActionContext, pod: Obj, begun: _Begun) -> Due | None:
-        """A step towards another try of a pod that has ended at once; None: no standby is in its way."""
+        """A step towards another try of a pod that has ended at once; None: no standby is in its way, or it
+        takes too long: they are parked anew meanwhile, and another node may have room."""
         kube = access(ctx).kube
+        begun.room_by = min(begun.room_by, ctx.clock() + _ROOM_WITHIN_S)
+        if ctx.clock() >= begun.room_by or no_kubelet(ctx):
+            return None
         if begun.displaced is None:
             if (standby := standby_in_the_way(ctx, pod)) is None:
                 return None

@@ -84,7 +84,7 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
-        may_begin=lambda: leadership.renews_in_s() > -_OVERDUE_S,
+        may_begin=lambda: leadership.neglected_s() < _OVERDUE_S,
     )
     return Parts(
         settings=settings,

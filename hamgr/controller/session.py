@@ -108,7 +108,7 @@ class LeaderSession:
             others=self._troubles_elsewhere,
         )
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
-        self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, parts.cluster_state.flush)
+        self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
@@ -144,6 +144,11 @@ class LeaderSession:
         self._parts.executor.close(_CLOSE_S)
         for watch in self._watches:
             watch.stop()
+
+    def _record(self) -> bool:
+        """Write what has changed, in the middle of a round; False: etcd has not taken it. Raises Deposed."""
+        self._leadership.keep()
+        return self._parts.cluster_state.flush()
 
     def _troubles_elsewhere(self) -> Iterator[Finding]:
         """What others find who work beside the leader."""

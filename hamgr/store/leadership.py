@@ -79,7 +79,7 @@ class Leadership:
         self._attempts = itertools.count(1)
         self._token: Token | None = None
         self._lease = 0
-        self._sent = float("-inf")
+        self._sent = self._attempt_ended = float("-inf")
         self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
         self._claim: Json = None
@@ -113,6 +113,11 @@ class Leadership:
     def renews_in_s(self) -> float:
         """Seconds until `renew` talks to etcd again; 0 or less: it is due."""
         return self._sent + self._ttl_s / RENEWALS_PER_TTL - self._clock()
+
+    def neglected_s(self) -> float:
+        """For how long a renewal has been due since the last attempt ended: a slow etcd alone lets that grow to no more
+        than one attempt takes. 0 or less: none is due."""
+        return min(-self.renews_in_s(), self._clock() - self._attempt_ended)
 
     def confirmed(self) -> bool:
         """Whether etcd itself says now that we lead: a linearizable read, for whoever is about to change something that
@@ -212,6 +217,8 @@ class Leadership:
             raise Deposed(f"the leader lease of {self.node} has expired") from None
         except StoreError:
             return self.valid()
+        finally:
+            self._attempt_ended = self._clock()
         if leader is None or not self._is_ours(leader, token):
             self._step_down()
             raise Deposed(f"the leader key of {self.node} is gone")

@@ -74,10 +74,10 @@ class RequestAnswers:
             log.exception("request_failed", kind=request.kind)
             self._queue.refuse(request.id, f"the leader could not carry out {request.kind}: its log says why")
             return
-        if not self._record():  # who is told that it is done can count on the next leader, too
-            raise StoreUnavailable(f"etcd has not taken what {request.kind} has changed")
         if isinstance(answer, Following):
             self._follow(request, answer)
+        elif not self._record():  # who is told that it is done can count on the next leader, too
+            raise StoreUnavailable(f"etcd has not taken what {request.kind} has changed")
         elif isinstance(answer, Inquiry):
             self._submit(_inquire, self._queue, request, answer)
         else:

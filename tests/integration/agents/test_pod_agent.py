@@ -1015,6 +1015,20 @@ def test_a_standby_makes_room_for_a_start_if_that_helps_and_it_is_not_needed_its
     assert not is_terminating(pod(world.kube, "other-n1"))
 
 
+def test_a_start_does_not_wait_for_ever_for_a_standby_to_go(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr_agents.pod._ROOM_WITHIN_S", 0.5)
+    world.add_volume("data")
+    assert agent.perform("start", context("other", "n1", template=WITH_DISK)).rc is Ocf.OK
+    assert agent.perform("park", context("other", "n2", template=WITH_DISK)).rc is Ocf.OK
+    world.script.stubborn.add("other-n2")
+    world.script.full["n2"] = (1, "OutOfpods")
+    result = agent.perform("start", context("db", "n2", template=PLAIN))
+    assert is_terminating(pod(world.kube, "other-n2"))
+    assert (result.rc, "was rejected by its kubelet (OutOfpods)" in result.reason) == (Ocf.ERR_GENERIC, True)
+
+
 def test_a_refusal_by_the_api_server_is_waited_for_and_an_invalid_template_is_not(
     world: ScriptedCluster, context: Context, agent: PodAgent, kube: Kube, monkeypatch: pytest.MonkeyPatch
 ) -> None:
