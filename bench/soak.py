@@ -33,6 +33,9 @@ from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import NetworkError
 from many_databases import PORT, Stage
 
+from hamgr.kube.errors import KubeError, Unavailable
+from hamgr.store.errors import StoreError
+
 RESULTS = Path("build/soak.json")
 _FAULT_S = 15.0  # for which a fault lasts
 _PACE_S = 1.0
@@ -142,7 +145,10 @@ class Soak:
         """Whether all databases run, each with a standby."""
         if len(self.stage.running()) < len(self.stage.names):
             return False
-        return self.stage.count_parked() == len(self.stage.names)
+        try:
+            return self.stage.count_parked() == len(self.stage.names)
+        except Unavailable:  # it has just been thawed, and has much to catch up on
+            return False
 
     def _sample(self, at_s: float, fault: str, *, whole: bool) -> Sample:
         pid = self.stage.sandbox.host(self.quiet).service(plane.HAMGRD)
@@ -181,7 +187,7 @@ def _grown(values: list[float]) -> str:
 
 
 def main() -> int:
-    """Play it, print a line a minute, and what came of it; 1: something was lost, or written by two."""
+    """Play it, print a line a minute, and what came of it; 1: something was lost or written by two, or it broke off."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])  # type: ignore[union-attr]
     parser.add_argument("--hours", type=float, default=2.0)
     parser.add_argument("--databases", type=int, default=50)
@@ -195,17 +201,26 @@ def main() -> int:
         stage.up()
         stage.wait(soak.is_whole, "all databases, with their standbys")
         clients = [Client(stage, name) for name in stage.names]
-        began = time.monotonic()
-        while time.monotonic() - began < options.hours * 3600:
-            sample = soak.minute(began, options.every)
-            soak.samples.append(sample)
-            print(json.dumps(asdict(sample)), flush=True)
+        ran_through = _play(soak, options.hours * 3600, options.every)
         for client in clients:
             client.stop()
         stage.wait(lambda: len(stage.running()) == options.databases, "all databases in the end")
-        return _conclude(soak, clients)
+        return _conclude(soak, clients) or int(not ran_through)
     finally:
         stage.down()
+
+
+def _play(soak: Soak, for_s: float, every_s: float) -> bool:
+    """False: it broke off. What was written until then is audited all the same: it may have taken hours."""
+    began = time.monotonic()
+    try:
+        while time.monotonic() - began < for_s:
+            soak.samples.append(soak.minute(began, every_s))
+            print(json.dumps(asdict(soak.samples[-1])), flush=True)
+    except (KubeError, StoreError, SandboxError, OSError, KeyboardInterrupt) as error:
+        print(f"broken off after {time.monotonic() - began:.0f} s: {error!r}", file=sys.stderr)
+        return False
+    return True
 
 
 def _conclude(soak: Soak, clients: list[Client]) -> int:
