@@ -187,9 +187,8 @@ class Connection:
 
         def end() -> None:
             self._streams.discard(end)
-            answers.cancel()
+            endpoint.close()  # not `answers.cancel()`: its end would not be read, and the connection kept for ever
             stream.join(END_S)
-            endpoint.close()
 
         with self._lock:
             self._streams.add(end)
@@ -333,15 +332,15 @@ def _watch_request(prefix: str, revision: int) -> Any:
 
 
 def _pass_on(answers: Any, tell: Callable[[Any], None]) -> None:
+    """Reads to the stream's end in any case: until then gRPC does not let go of the connection."""
     try:
         for answer in answers:
             if answer.compact_revision:
                 tell(StoreError(f"etcd has forgotten what was before revision {answer.compact_revision}"))
-                return
-            if answer.canceled:
+            elif answer.canceled:
                 tell(WatchRefused(answer.cancel_reason))
-                return
-            tell(answer)
+            else:
+                tell(answer)
         tell(WatchRefused("the stream has ended"))
     except Exception as error:  # noqa: BLE001  (whatever the client library raises)
         tell(StreamEnded(_details(error)))

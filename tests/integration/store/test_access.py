@@ -7,8 +7,10 @@ import ssl
 import struct
 import subprocess
 import threading
+import time
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -291,3 +293,24 @@ def test_other_clusters_are_out_of_reach(
         with pytest.raises(StoreAuthError):
             store.read("")
         store.close()
+
+
+def test_a_watch_that_has_ended_leaves_no_connection_behind(tls_server: EtcdServer, certificates: Certificates) -> None:
+    """Each change of leader ends five. Without TLS they share one connection."""
+
+    def sockets() -> set[str]:
+        found = set()
+        for descriptor in Path("/proc/self/fd").iterdir():
+            with suppress(OSError):
+                found.add(str(descriptor.readlink()))
+        return {name for name in found if name.startswith("socket:")}
+
+    store = Store(settings(tls_server, ca=certificates.ca))
+    snapshot = store.read("w/")
+    before = sockets()
+    watch = store.watch(snapshot, lambda *_: None)
+    wait_until(lambda: sockets() - before, 5)
+    time.sleep(0.3)  # until it stands
+    watch.stop()
+    wait_until(lambda: not sockets() - before, 10)
+    store.close()
