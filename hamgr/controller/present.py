@@ -15,7 +15,7 @@ _FOUND_NOTHING = {("monitor", 0, history.DONE, Ocf.NOT_RUNNING)}
 
 
 def present(cib: Cib, now: int) -> WorkingSet:
-    """The scheduler's first stage, for telling and not for deciding: it does not know all that was probed.
+    """The scheduler's first stage. What runs and has failed is as there; what was probed where is not.
 
     With ten nodes, nine of ten histories say no more than that a probe has found nothing, and take as long to read as
     the others. They are left out, unless they may have a say in which instance of a clone is which, or in how a

@@ -33,7 +33,7 @@ from hamgr.kube.connection import Connection
 from hamgr.kube.errors import BadConfiguration, Forbidden, KubeError, Unauthorized
 from hamgr.store.errors import StoreError
 
-_COLLECT_AFTER = (10_000, 3, 3)  # with Python's own 700 objects, one list of pods sets off ten collections in vain
+_COLLECT_AFTER = (10_000, 3, 3)  # with Python's own 700 objects, one list of pods sets off collections in vain
 
 log = structlog.get_logger(__name__)
 

@@ -17,7 +17,7 @@ FENCES = "fences/"
 KEPT = 100
 """Ended fences, at most."""
 _KEPT_ALWAYS = 20  # as many as the status shows
-_KEPT_DISKS = 500  # of all together: each is 2 kB for every new leader to read, and 30 kB of its memory
+_KEPT_DISKS = 500  # of all together: every new leader reads them, and keeps them in memory
 _COUNTED_S = 86_400.0  # far above any sensible fence-loop-interval
 
 log = structlog.get_logger(__name__)

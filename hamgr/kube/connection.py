@@ -73,7 +73,7 @@ class Connection:
     def headers(self) -> dict[str, str]:
         """The headers that authenticate a request; short-lived tokens are renewed here. Do not change them.
 
-        The client is not asked each time: it sets itself up anew for the answer, which costs a third of a request.
+        The client is not asked each time: it sets itself up anew for the answer.
         """
         with self._lock:
             if time.monotonic() - self._headers_at >= _HEADERS_LAST_S:

@@ -289,7 +289,7 @@ class ClusterState:
         for gone in old.keys() - new.keys():
             self._journal.delete(_history_key(state.name, gone))
         for entry_id, entry in new.items():
-            if (was := old.get(entry_id)) is not entry and was != entry:
+            if old.get(entry_id) != entry:
                 self._journal.put(_history_key(state.name, entry_id), history.history_to_json(entry))
 
     def set_membership(self, node: str, membership: MembershipState) -> None:

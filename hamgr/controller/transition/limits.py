@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from hamgr.cib.options import Values
+from hamgr.controller.transition.probing import is_probe
 from hamgr.scheduler.transition import GraphAction
 
 _MIGRATIONS = ("migrate_to", "migrate_from")
@@ -38,20 +39,20 @@ class Limits:
         something is down.
         """
         under_way = [action for action in in_flight if _counts(action)]
-        total, probes = len(under_way), sum(map(_is_probe, under_way))
+        total, probes = len(under_way), sum(map(is_probe, under_way))
         nodes = Counter(action.node for action in under_way)
         migrating = Counter(node for action in under_way for node in _ends(action))
         chosen = []
         for action in ready:
             if _counts(action):
-                if _is_probe(action) and _full(probes, PROBES):
+                if is_probe(action) and _full(probes, PROBES):
                     continue
                 ends = _ends(action)
                 full = _full(total, self.batch) or _full(nodes[action.node], self.per_node)
                 if full or any(_full(migrating[node], self.migrations) for node in ends):
                     continue
                 total += 1
-                probes += _is_probe(action)
+                probes += is_probe(action)
                 nodes[action.node] += 1
                 migrating.update(ends)
             chosen.append(action)
@@ -61,10 +62,6 @@ class Limits:
 def _counts(action: GraphAction) -> bool:
     waits = action.interval_ms and "start-delay" in action.meta  # nothing of it is under way yet
     return action.kind == "rsc" and action.task not in _AT_ONCE and not waits
-
-
-def _is_probe(action: GraphAction) -> bool:
-    return action.task == "monitor" and not action.interval_ms
 
 
 def _ends(action: GraphAction) -> tuple[str, ...]:

@@ -18,14 +18,14 @@ def probes_first(transition: Transition) -> Transition:
 
     A transition in which a fence waits for a probe is left as it is: no fence is put off.
     """
-    probes = {action.id for action in transition.actions if _is_probe(action)}
+    probes = {action.id for action in transition.actions if is_probe(action)}
     behind = with_what_waits(transition.edges, probes) - probes
     put_off = [action for action in transition.actions if action.id in behind]
     real = [action for action in put_off if action.kind != "pseudo"]
     if not real or any(action.task == "stonith" for action in real):
         return transition
     actions = tuple(action for action in transition.actions if action.id not in behind)
-    begun = {action.resource for action in actions if action.kind == "rsc" and not _is_probe(action)}
+    begun = {action.resource for action in actions if action.kind == "rsc" and not is_probe(action)}
     waiting = {action.resource for action in real} - begun
     return replace(
         transition,
@@ -35,5 +35,6 @@ def probes_first(transition: Transition) -> Transition:
     )
 
 
-def _is_probe(action: GraphAction) -> bool:
+def is_probe(action: GraphAction) -> bool:
+    """Whether it looks once whether a resource runs."""
     return action.kind == "rsc" and action.task == "monitor" and not action.interval_ms
