@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, Obj, is_terminating, labels_of, name_of, namespace_of
 from hamgr.kube.pods import has_ended, is_parked, node_of
-from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, volume_of
+from hamgr.kube.volumes import Volume, claims_of
 
 Claim = tuple[str, str]
 """(namespace, name)"""
@@ -68,7 +68,7 @@ def instances_on(pods: Iterable[Obj], cluster: str, node: str) -> list[Claim]:
 
 def twins(volume: Volume, pvs: Iterable[Obj]) -> list[Obj]:
     """Other PersistentVolumes of the same disk: the same driver and handle. Kubernetes takes them for another one."""
-    return [pv for pv in pvs if name_of(pv) != volume.pv and _is_same_disk(pv, volume)]
+    return [pv for pv in pvs if _is_same_disk(pv, volume) and name_of(pv) != volume.pv]
 
 
 def claims_of_disk(claim: Claim, volume: Volume | None, pvs: Iterable[Obj]) -> list[Claim]:
@@ -79,8 +79,5 @@ def claims_of_disk(claim: Claim, volume: Volume | None, pvs: Iterable[Obj]) -> l
 
 
 def _is_same_disk(pv: Obj, volume: Volume) -> bool:
-    try:
-        other = volume_of(pv)
-    except UnusableVolume:
-        return False
-    return (other.driver, other.handle) == (volume.driver, volume.handle)
+    csi = (pv.get("spec") or {}).get("csi") or {}
+    return (csi.get("driver"), csi.get("volumeHandle")) == (volume.driver, volume.handle)

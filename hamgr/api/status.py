@@ -337,13 +337,11 @@ def _default(item: Any) -> Any:
 
 
 def _plain(value: Any) -> Any:
-    from dataclasses import is_dataclass
-
-    if is_dataclass(value):
-        return as_dict(value)
-    if isinstance(value, tuple):
+    if value is None or isinstance(value, str | int | float):
+        return value
+    if isinstance(value, tuple | list):
         return [_plain(entry) for entry in value]
-    return dict(value) if isinstance(value, Mapping) else value
+    return dict(value) if isinstance(value, Mapping) else as_dict(value)
 
 
 _PARTS: Mapping[type, Mapping[str, type]] = {

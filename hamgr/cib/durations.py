@@ -22,7 +22,7 @@ def parse_ms(text: str | None, default: int = 0) -> int:
     unit = body.lstrip("0123456789.")
     number = body.removesuffix(unit)
     word = unit.strip().lower() or "s"
-    factor = next((factor for start, factor in _UNITS.items() if word.startswith(start)), None)
+    factor = _UNITS.get(word[:2]) or _UNITS.get(word[0])
     return leading_int(number) * factor[0] // factor[1] if number and factor else default
 
 

@@ -29,10 +29,6 @@ from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.shared import StoredRecord
 from hamgr.store.values import Snapshot
 
-_OVERDUE_S = 0.5
-"""No action begins while the renewal of the lead is so late: Python runs one thread at a time, and beside 32 busy
-workers a tenth of a second of the control loop's work takes longer than the lease lasts."""
-
 
 @dataclass(frozen=True, slots=True)
 class Past:
@@ -50,8 +46,10 @@ def assemble(
     past: Past,
     background: Background,
     post: Callable[[Event], None],
+    is_busy: Callable[[], bool],
 ) -> Parts:
-    """Nothing of it has an effect yet. post: takes events from other threads. Raises StoreError."""
+    """Nothing of it has an effect yet. post: takes events from other threads. is_busy: as `BusyLoop.is_busy`. Raises
+    StoreError."""
     listeners = [*deps.listeners, background.kube_events.take, *([] if deps.alerts is None else [deps.alerts.tell])]
     writes = WriteQueue(leadership, Announcements(past.snapshots[STATE], listeners, deps.now))
     recorder = EventRecorder(writes, EventLog(deps.store, leadership), deps.now)
@@ -84,7 +82,7 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
-        may_begin=lambda: leadership.neglected_s() < _OVERDUE_S,
+        may_begin=lambda: not is_busy(),
     )
     return Parts(
         settings=settings,

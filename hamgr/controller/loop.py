@@ -1,7 +1,7 @@
 """The controller's one thread: campaign, lead, step down, for ever.
 
 Watches, agents' results, the fencer and requests post events into one queue; this thread takes them out and is the only
-one that touches state. It renews the leadership itself, so that a loop that hangs loses it.
+one that touches state. The leadership is renewed only while it works, so that a loop that hangs loses it.
 """
 
 from __future__ import annotations
@@ -13,11 +13,12 @@ from functools import partial
 
 import structlog
 
+from hamgr.controller.busy import BusyLoop
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, KubeChanged, Vacancy
 from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.nodes.leader_choice import has_freer
-from hamgr.controller.session import LeaderSession
+from hamgr.controller.session import LeaderSession, Loop
 from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.machine import switches_off
@@ -51,6 +52,7 @@ class Controller:
         self._leadership = Leadership(
             deps.store, settings.node, clock=deps.clock, on_refused=lambda: deps.on_refused("etcd")
         )
+        self._busy = BusyLoop(self._leadership, deps.clock)
         self._events: queue.SimpleQueue[tuple[int, Event | None]] = queue.SimpleQueue()
         self._epoch = 0  # events of an earlier session are dropped
         self._session: LeaderSession | None = None
@@ -73,6 +75,10 @@ class Controller:
 
     def run(self, stop: threading.Event) -> None:
         """Until `stop` is set; then leadership is handed over. No error of a store, cluster or agent ends it."""
+        with self._busy.watched():
+            self._run(stop)
+
+    def _run(self, stop: threading.Event) -> None:
         try:
             while not stop.is_set():
                 self._deps.alive()
@@ -111,6 +117,14 @@ class Controller:
     def _round(self) -> None:
         events = self._take_events()
         self._watch_our_own_eyes()
+        with self._busy.round(self._let_actions_begin):
+            self._campaign_or_lead(events)
+
+    def _let_actions_begin(self) -> None:
+        if self._session is not None:
+            self._session.let_actions_begin()
+
+    def _campaign_or_lead(self, events: list[Event]) -> None:
         session = self._session
         if session is None:
             self._campaign(any(isinstance(event, Vacancy) for event in events))
@@ -265,10 +279,8 @@ class Controller:
                 if self._gives_way(fences):
                     self._leadership.resign()
                     return
-                post = partial(self._post, self._epoch)
-                self._session = LeaderSession(
-                    *(self._settings, self._deps, self._leadership, records, fences), settled=self._settled, post=post
-                )
+                loop = Loop(partial(self._post, self._epoch), self.wake, self._busy.is_busy, self._settled)
+                self._session = LeaderSession(self._settings, self._deps, self._leadership, records, fences, loop)
                 self._session.begin()
             except BaseException:
                 self._step_down()

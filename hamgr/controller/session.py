@@ -5,11 +5,13 @@ recorded; once it is closed nothing of it acts any more.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 import structlog
 
 from hamgr.api.status import Finding
 from hamgr.clusterfile.load import ConfigError, load_yaml
+from hamgr.controller.apart import Apart
 from hamgr.controller.assembly import Past, assemble, make_fences
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
@@ -36,6 +38,7 @@ from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
 from hamgr.controller.state.cluster_state import STATE
+from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
@@ -58,6 +61,17 @@ _AUDIT_AT_MOST_EVERY_S = 0.2
 log = structlog.get_logger(__name__)
 
 
+@dataclass(frozen=True, slots=True)
+class Loop:
+    """What a session has of the control loop. post: takes events from other threads; wake: has a round made without
+    one. is_busy: as `BusyLoop.is_busy`. settled: as in `Leader`."""
+
+    post: Callable[[Event], None]
+    wake: Callable[[], None]
+    is_busy: Callable[[], bool]
+    settled: Callable[[], bool]
+
+
 class LeaderSession:
     """What exists only while we lead. Used by the control thread alone."""
 
@@ -68,16 +82,13 @@ class LeaderSession:
         leadership: Leadership,
         records: EtcdRecords,
         past_fences: Sequence[FenceRecord],
-        *,
-        settled: Callable[[], bool],
-        post: Callable[[Event], None],
+        loop: Loop,
     ) -> None:
         """Read everything that is recorded. Nothing has an effect before `begin`.
 
-        past_fences: what `records` has, oldest first. settled: as in `Leader`. post: takes events from other threads.
-        Raises StoreError.
+        past_fences: what `records` has, oldest first. Raises StoreError.
         """
-        store = deps.store
+        store, post = deps.store, loop.post
         self.resets = store.resets  # of the store, when all was read
         read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE)
         self._past = Past({prefix: store.read(prefix) for prefix in read}, records, past_fences)
@@ -90,21 +101,24 @@ class LeaderSession:
             claims=lambda resources: disks.claims(resources),
             on_source=lambda text, applied: post(SourceJudged(text, applied)),
         )
-        self._parts = parts = assemble(settings, deps, leadership, self._past, self._background, post)
+        self._parts = parts = assemble(settings, deps, leadership, self._past, self._background, post, loop.is_busy)
+        self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
         workloads, kube, submit = self._background.workloads, self._background.kube, self._background.inquiries.submit
         targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads)
         guard = FenceGuard(parts, store, deps.cache, disks.holding_fence)
         fences = make_fences(parts, deps, self._past, self._background, guard, targets, post)
-        self._parking = Parking(parts, fences, deps.cache)
+        self._parking = Parking(parts, fences, deps.cache, self._questions.submit)
         self._disk_care = DiskCare(parts, disks, deps.cache, workloads)
         self._leader = Leader(
             *(parts, fences, targets, disks),
-            settled=settled,
+            settled=loop.settled,
             standby_of=self._parking.standby_of,
             end_pod=self._background.endings.end,
         )
         self._reporter = Reporter(
-            *(parts, self._leader, leadership, deps.cache, self._parking.unwarmed, submit),
+            *(parts, self._leader, leadership, deps.cache, self._parking.wanted),
+            submit=self._reports.submit,
+            outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
         )
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
@@ -141,6 +155,8 @@ class LeaderSession:
         """End everything: first what has effects; a watch may have to wait for etcd before it ends."""
         self._leader.fences.close()
         self._background.close()
+        self._questions.close()
+        self._reports.close()
         self._parts.executor.close(_CLOSE_S)
         for watch in self._watches:
             watch.stop()
@@ -211,6 +227,10 @@ class LeaderSession:
             self._leader.advance()
         elif self._parts.cluster.configuration is not None:
             self._leader.node_monitor.ask_witnesses()
+
+    def let_actions_begin(self) -> None:
+        """Those that have waited for a busy loop."""
+        self._parts.executor.go_on()
 
     def do_courtesies(self, *, news: bool) -> None:
         """Parking and the status: what goes wrong there must not cost the leadership, which the next would lose too.

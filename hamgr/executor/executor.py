@@ -257,6 +257,11 @@ class Executor:
             recurring.next_at = min(recurring.next_at, now + _DEBOUNCE_S)
         self._wakeup.notify_all()
 
+    def go_on(self) -> None:
+        """`may_begin` may say yes again."""
+        with self._wakeup:
+            self._wakeup.notify_all()
+
     def heard_s(self, node: str) -> float | None:
         """Seconds since the last action began in which something on that node has itself answered; None: none has."""
         with self._wakeup:

@@ -1,9 +1,9 @@
 """Who decides: leadership as an etcd lease plus a fencing token, so that a late write of a past leader does nothing.
 
 The leader key hangs on a lease; its create revision is the token. Every write of state compares it inside the same
-transaction. The lease is renewed by the control loop itself (`renew`), never by a timer thread: a loop that hangs must
-lose leadership. Locally the leader stops trusting itself at `deadline`: the time at which the last successful renewal
-was *sent*, plus TTL, minus a margin.
+transaction. The lease is renewed (`renew`) only for a control loop that is seen to work, never by a timer alone: one
+that hangs must lose it. Locally the leader stops trusting itself at `deadline`: the time at which the last successful
+renewal was *sent*, plus TTL, minus a margin.
 
 One more thing can be late: our own attempt, stuck in a frozen member of etcd while its repeat went through another.
 So each guarded write also compares and bumps the key `writes`; of several copies of one write exactly one takes effect,
@@ -48,7 +48,7 @@ class Token:
 
 
 class Leadership:
-    """This process's candidacy. `renew` belongs to the control loop; the rest may be called from any thread."""
+    """This process's candidacy. `campaign` belongs to the control loop; the rest may be called from any thread."""
 
     def __init__(
         self,
@@ -75,11 +75,12 @@ class Leadership:
         self.node = node
         self.id = uuid.uuid4().hex
         self._lock = threading.RLock()  # one guarded write at a time: `writes` puts them in an order
+        self._renewing = threading.Lock()  # what a renewal finds out is of the term in which it began
         self._looks = BatchedReads[Entry | None](_BATCH_S)
         self._attempts = itertools.count(1)
         self._token: Token | None = None
         self._lease = 0
-        self._sent = self._attempt_ended = float("-inf")
+        self._sent = float("-inf")
         self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
         self._claim: Json = None
@@ -114,11 +115,6 @@ class Leadership:
         """Seconds until `renew` talks to etcd again; 0 or less: it is due."""
         return self._sent + self._ttl_s / RENEWALS_PER_TTL - self._clock()
 
-    def neglected_s(self) -> float:
-        """For how long a renewal has been due since the last attempt ended: a slow etcd alone lets that grow to no more
-        than one attempt takes. 0 or less: none is due."""
-        return min(-self.renews_in_s(), self._clock() - self._attempt_ended)
-
     def confirmed(self) -> bool:
         """Whether etcd itself says now that we lead: a linearizable read, for whoever is about to change something that
         knows no token. It takes a millisecond or so; without an answer in `LAST_LOOK_S` it is no. Raises nothing."""
@@ -151,7 +147,7 @@ class Leadership:
         if entry is None or entry.lease != lease:
             self._forget_lease(lease)
             return None
-        with self._lock:
+        with self._renewing, self._lock:
             self._lease, self._sent, self._claim, self._unanswered = lease, sent, claim, False
             self._token = Token(entry.create_revision)
             self._last_write = result.entries[WRITES].mod_revision
@@ -196,6 +192,10 @@ class Leadership:
         Returns `valid()`. Raises Deposed when the lease or the key is gone. When etcd does not answer, the deadline
         comes nearer, that is all.
         """
+        with self._renewing:
+            return self._renew()
+
+    def _renew(self) -> bool:
         token = self._token
         if token is None:
             return False
@@ -217,8 +217,6 @@ class Leadership:
             raise Deposed(f"the leader lease of {self.node} has expired") from None
         except StoreError:
             return self.valid()
-        finally:
-            self._attempt_ended = self._clock()
         if leader is None or not self._is_ours(leader, token):
             self._step_down()
             raise Deposed(f"the leader key of {self.node} is gone")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import partial
 
 import structlog
 
@@ -16,7 +17,7 @@ from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.findings import Sharing
 from hamgr.controller.disks.pod_specs import claims_used, find_bars
 from hamgr.controller.disks.workloads import Source, Workloads
-from hamgr.controller.nodes.removal import running
+from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.tree import primitives
@@ -157,7 +158,7 @@ class DiskCare:
         if shared != self._seen_shared:
             self._seen_shared = shared
             self._transitions.reschedule("who else would write to a disk has changed")
-        for finding in self._disks.notices():
+        for finding in self._disks.notices(cib):
             if finding.text not in self._told:
                 self._told.add(finding.text)
                 if not self._parts.recorder.has_warned(finding.text):
@@ -168,8 +169,7 @@ class DiskCare:
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
-        there = running(cib, int(self._parts.now()))
-        active = {(rsc, node) for node in nodes for rsc in there.get(node, ())}
+        active = partial(running_on, cib, now=int(self._parts.now()))
         bars = find_bars(cib, nodes, volumes, self._workloads.known(), active, self._cluster.agents)
         if bars != self._cluster_state.bars:
             self._cluster_state.set_bars(bars)

@@ -24,7 +24,7 @@ from hamgr.scheduler.unpack.status import unpack
 
 
 class Disks:
-    """Reads the watch cache. Used by the control thread alone. Without a cache there are none."""
+    """Reads the watch cache. Used by the control thread alone, unless said. Without a cache there are none."""
 
     def __init__(self, parts: Parts, cache: Cache | None, workloads: Workloads) -> None:
         self._cluster = parts.cluster
@@ -34,12 +34,11 @@ class Disks:
         self._cache = cache
         self._workloads = workloads
 
-    def findings(self) -> Iterator[Finding]:
-        """For the status."""
+    def findings(self, cib: Cib) -> Iterator[Finding]:
+        """For the status. From any thread."""
         cache = self._cache
-        if cache is None or self._cluster.configuration is None:
+        if cache is None:
             return
-        cib = self._cluster.cib()
         disks = self.of(cib, cache)
         yield from findings.doomed_disks(disks)
         yield from findings.foreign_users(cache.list(POD), disks, self._cluster_name)
@@ -47,12 +46,11 @@ class Disks:
         yield from findings.doubled_disks(disks, cache.list(PV))
         yield from findings.shared_disk_findings(self.shared(cib))
 
-    def notices(self) -> Iterator[Finding]:
-        """For the status: what is worth knowing, and no trouble."""
-        cache = self._cache
-        if cache is None or self._cluster.configuration is None:
+    def notices(self, cib: Cib) -> Iterator[Finding]:
+        """For the status: what is worth knowing, and no trouble. From any thread."""
+        cache, lent = self._cache, self._workloads.known()
+        if cache is None:
             return
-        cib, lent = self._cluster.cib(), self._workloads.known()
         yield from findings.changed_templates(cache.list(POD), lenders(cib), lent, self._cluster_name)
         yield from findings.reclaim_policies(self.of(cib, cache))
 

@@ -133,11 +133,14 @@ def doomed_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Itera
 
 def doubled_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]], pvs: Iterable[Obj]) -> Iterator[Finding]:
     """One disk under two PersistentVolumes: Kubernetes takes them for two."""
-    volumes = [(name_of(pv), volume) for pv in pvs if (volume := _volume(pv)) is not None]
+    names: dict[tuple[str, str], list[str]] = {}
+    for volume in filter(None, map(_volume, pvs)):
+        names.setdefault((volume.driver, volume.handle), []).append(volume.pv)
     for claim, (_, pv) in claims.items():
-        own = None if pv is None else _volume(pv)
-        for name, other in volumes:
-            if own is not None and name != own.pv and (other.driver, other.handle) == (own.driver, own.handle):
+        if pv is None or (own := _volume(pv)) is None:
+            continue
+        for name in names.get((own.driver, own.handle), ()):
+            if name != own.pv:
                 text = (
                     f"PersistentVolumes {own.pv} (claim {'/'.join(claim)}) and {name} are the same disk (driver "
                     f"{own.driver}, handle {own.handle}): delete all but one"

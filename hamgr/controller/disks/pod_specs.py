@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Collection, Iterator, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Collection, Iterator, Mapping
+from functools import cache
 from typing import Any
-
-import yaml
 
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.clusterfile.agents import Agents
 from hamgr.controller.disks.workloads import Source
 from hamgr.controller.placement.bars import Bars
+from hamgr.controller.templates import spec_in
 from hamgr.controller.transition.disk_order import holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
@@ -35,23 +33,7 @@ def pod_spec(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Mapping[s
         return _lent(workloads.get(source), number_of(primitive.id) or 0)
     if values.get("image") and values.get("claim"):
         return {"volumes": [{"persistentVolumeClaim": {"claimName": values["claim"]}}]}
-    return _written_spec(values.get("template", ""))
-
-
-@lru_cache(maxsize=1024)
-def _written_spec(template: str) -> Mapping[str, Any]:
-    """The pod spec of a template in text: JSON, as the cluster file's mapping becomes, or YAML."""
-    try:
-        parsed = json.loads(template) if template else {}
-    except ValueError:
-        try:
-            parsed = yaml.safe_load(template)
-        except (yaml.YAMLError, RecursionError):
-            return {}
-    if not isinstance(parsed, dict):
-        return {}
-    spec = parsed if "containers" in parsed else parsed.get("spec")
-    return spec if isinstance(spec, dict) else {}
+    return spec_in(values.get("template", ""))
 
 
 def _lent(workload: Obj | None, number: int) -> Mapping[str, Any]:
@@ -92,31 +74,22 @@ def find_bars(
     nodes: Mapping[str, Obj],
     volumes: Mapping[tuple[str, str], Obj],
     workloads: Mapping[Source, Obj],
-    active: Collection[tuple[str, str]],
+    running_on: Callable[[str], Collection[str]],
     agents: Agents,
 ) -> Bars:
-    """Which resource cannot be on which node, and why.
+    """Which resource cannot be on which node, and why; one that runs there can.
 
-    nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. active: (resource, node).
+    nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. running_on: the resources
+    on a node; asked only where something speaks against one.
     """
     found: dict[str, dict[str, str]] = {}
+    running_on = cache(running_on)
     for primitive in primitives(cib):
+        spec = pod_spec(primitive, workloads)
+        disks = [volumes[claim] for claim in claims_used(primitive, workloads, agents) if claim in volumes]
         for name, node in nodes.items():
-            why = next(_barriers(primitive, node, volumes, workloads, agents), "")
-            if why and (primitive.id, name) not in active:
+            barriers = (why_not_for_volume(disk, node) for disk in disks)
+            why = why_not_for_pod(spec, node) or next(filter(None, barriers), "")
+            if why and primitive.id not in running_on(name):
                 found.setdefault(primitive.id, {})[name] = why
     return found
-
-
-def _barriers(
-    primitive: Primitive,
-    node: Obj,
-    volumes: Mapping[tuple[str, str], Obj],
-    workloads: Mapping[Source, Obj],
-    agents: Agents,
-) -> Iterator[str]:
-    if why := why_not_for_pod(pod_spec(primitive, workloads), node):
-        yield why
-    for claim in claims_used(primitive, workloads, agents):
-        if claim in volumes and (why := why_not_for_volume(volumes[claim], node)):
-            yield why

@@ -8,16 +8,17 @@ highest priority, unless all have the same.
 from __future__ import annotations
 
 from hamgr.cib.model import Cib
-from hamgr.scheduler.unpack.status import unpack
+from hamgr.scheduler.unpack.status import read_options, unpack
 
 
 def priority_delay_s(cib: Cib, node: str, now: int) -> float:
     """Seconds to hold back before the node is fenced. now: seconds since the epoch."""
-    work = unpack(cib, now)
-    delay_s = work.options.priority_fencing_delay_ms / 1000
-    nodes = [entry for entry in work.nodes if not (entry.remote or entry.guest)]
+    delay_s = read_options(cib, now).priority_fencing_delay_ms / 1000
+    if delay_s <= 0:
+        return 0.0
+    nodes = [entry for entry in unpack(cib, now).nodes if not (entry.remote or entry.guest)]
     target = next((entry for entry in nodes if entry.name == node), None)
-    if delay_s <= 0 or target is None or target.online:
+    if target is None or target.online:
         return 0.0
     if sum(entry.online for entry in nodes) * 2 > len(nodes):
         return 0.0

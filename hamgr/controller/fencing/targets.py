@@ -7,14 +7,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-import yaml
-
 from hamgr.cib import history
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib
 from hamgr.clusterfile.agents import Agents
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.nodes.removal import running_on
+from hamgr.controller.templates import volumes_in
 from hamgr.controller.transition.disk_order import MAKE_PODS, disks_of, holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.fencer.records import Pattern, Target
@@ -47,9 +46,9 @@ def all_claims(cib: Cib) -> frozenset[tuple[str, str]]:
 
 
 def planned_claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None = None) -> tuple[tuple[str, str], ...]:
-    """Of `claims` those that the present definition alone names, and no recorded start: see `_is_on_record`."""
-    started = set(_started_claims(cib, agents, only))
-    found = (claim for rsc, claim in _defined_claims(cib, agents, only).items() if _is_on_record(cib, rsc))
+    """Of `claims` those that the present definition alone names, and no recorded start: see `_not_on_record`."""
+    started, unknown = set(_started_claims(cib, agents, only)), _not_on_record(cib)
+    found = (claim for rsc, claim in _defined_claims(cib, agents, only).items() if rsc not in unknown)
     return tuple(dict.fromkeys(claim for claim in found if claim not in started))
 
 
@@ -77,10 +76,10 @@ def _defined_claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None) -> d
     return found
 
 
-def _is_on_record(cib: Cib, resource: str) -> bool:
-    """Whether all that may run of a resource has on record what it was started with.
+def _not_on_record(cib: Cib) -> set[str]:
+    """The resources of which something may run that has not on record what it was started with.
 
-    Why the definition may then be believed less than the records when a fence has to prove that the old writer is gone:
+    Why the definition of the others may be believed less than the records when a fence proves the old writer gone:
     what was started is what its recorded start says, whatever the file says since. The definition adds what may have
     been started since, and a start is on record before its first effect; so what no recorded start names was not
     started. It is proved all the same as far as it exists (the records may be behind: an etcd that was restored, a pod
@@ -92,12 +91,8 @@ def _is_on_record(cib: Cib, resource: str) -> bool:
     An instance that was started by a version which did not record it, or was found and recorded without its
     parameters, has the definition in place of the record: for such a resource it is believed as ever.
     """
-    active = (e for state in cib.node_states for e in state.resources if e.id == resource)
-    return all(
-        entry.started is not None and bool(entry.started.params.keys() & (MAKE_PODS | {"claim"}))
-        for entry in active
-        if history.may_run(entry)
-    )
+    active = (entry for state in cib.node_states for entry in state.resources if history.may_run(entry))
+    return {e.id for e in active if e.started is None or not e.started.params.keys() & (MAKE_PODS | {"claim"})}
 
 
 def patterns(cib: Cib, node: str, now: int, only: tuple[str, ...] | None = None) -> tuple[Pattern, ...]:
@@ -105,7 +100,7 @@ def patterns(cib: Cib, node: str, now: int, only: tuple[str, ...] | None = None)
     it is on record that the one is not active there. now: seconds since the epoch.
 
     Of an instance that is on record as active there are two: what it was started with, and what the definition says by
-    now, which is marked as planned (see `_is_on_record`).
+    now, which is marked as planned (see `_not_on_record`).
     """
     cluster_state = next((state.resources for state in cib.node_states if state.name == node), ())
     known, active = {entry.id for entry in cluster_state}, set(running_on(cib, node, now))
@@ -115,12 +110,12 @@ def patterns(cib: Cib, node: str, now: int, only: tuple[str, ...] | None = None)
         if entry.started is not None and entry.started.params.keys() & MAKE_PODS
         if entry.id in active and (only is None or entry.id in only)
     ]
-    defined = []
+    defined, unknown = [], _not_on_record(cib)
     for primitive in primitives(cib):
         absent = primitive.id in known and primitive.id not in active
         values = {} if absent or (only is not None and primitive.id not in only) else values_of(primitive)
         if values.keys() & MAKE_PODS and (found := _pattern(primitive.id, node, values)) not in recorded:
-            defined.append(replace(found, planned=_is_on_record(cib, primitive.id)))
+            defined.append(replace(found, planned=primitive.id not in unknown))
     return tuple(dict.fromkeys((*defined, *recorded)))
 
 
@@ -140,19 +135,6 @@ def _listed(values: Mapping[str, str]) -> list[dict[str, Any]]:
     if values.get("image") and values.get("claim"):
         listed.append({"name": "data", "persistentVolumeClaim": {"claimName": values["claim"]}})
     return listed
-
-
-def volumes_in(template: str) -> list[dict[str, Any]]:
-    """The volumes of a pod template in text; of one that nobody can read, no pod was ever made."""
-    try:
-        parsed = yaml.safe_load(template)
-    except yaml.YAMLError:
-        return []
-    if not isinstance(parsed, dict):
-        return []
-    spec = parsed if "containers" in parsed else parsed.get("spec")
-    listed = spec.get("volumes") if isinstance(spec, dict) else None
-    return [volume for volume in listed or () if isinstance(volume, dict)]
 
 
 def find_pod(cache: Cache | None, name: str, known: Collection[tuple[str, str]], cluster: str) -> PodTarget | None:

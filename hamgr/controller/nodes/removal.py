@@ -39,23 +39,16 @@ def in_standby(cib: Cib, names: Collection[str]) -> Cib:
     return replace(cib, nodes=tuple(nodes))
 
 
-def running(cib: Cib, now: int) -> dict[str, tuple[str, ...]]:
-    """What runs on each node, as the scheduler reads its history, and by the names that histories have. now: seconds
+def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:
+    """What runs on a node, as the scheduler reads its history, and by the names that histories have. now: seconds
     since the epoch.
 
     What is being stopped runs, and so may what has to be looked for, though the scheduler knows of neither: it would
     wait for the answer.
     """
-    found = {node.name: [rsc.history_id for rsc in node.running] for node in present(cib, now).nodes}
-    for state in cib.node_states:
-        unsure = (entry.id for entry in state.resources if history.is_unsure(entry))
-        found.setdefault(state.name, []).extend(unsure)
-    return {node: tuple(dict.fromkeys(names)) for node, names in found.items()}
-
-
-def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:
-    """What `running` has of one node. Who wants to know it of several asks that: all histories are read each time."""
-    return running(cib, now).get(node, ())
+    found = (rsc.history_id for each in present(cib, now, node).nodes if each.name == node for rsc in each.running)
+    unsure = (entry.id for entry in history.node_state(cib, node).resources if history.is_unsure(entry))
+    return tuple(dict.fromkeys((*found, *unsure)))
 
 
 def why_kept(node: str, runs: Collection[str], *, away: bool) -> str:

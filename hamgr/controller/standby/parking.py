@@ -14,8 +14,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from math import inf
 from typing import Any
 
@@ -25,6 +27,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, Cib, Primitive
 from hamgr.clusterfile.agents import able, agent_of
+from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
@@ -60,7 +63,7 @@ _SOON_S = 1.0  # while one standby gives way to another
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
 _UNSURE_S = 600.0  # after its return, for so long a kubelet may turn out not to have
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
-_SLICE_S = 0.3  # of a round, at most, and one question to the scheduler
+_SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
 
 log = structlog.get_logger(__name__)
@@ -116,7 +119,8 @@ def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
 class Parking:
     """Keeps one parked pod for each resource that can have one. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences, cache: Cache | None) -> None:
+    def __init__(self, parts: Parts, fences: Fences, cache: Cache | None, submit: Submit) -> None:
+        self._submit = submit
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -135,7 +139,7 @@ class Parking:
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = -inf
-        self._successors: dict[tuple[str, bool], tuple[Cib, Mapping[str, GraphAction]]] = {}  # as in `_without`
+        self._successors: dict[tuple[str, bool], tuple[Cib, Future[dict[str, GraphAction]]]] = {}  # see `_without`
         self._asked_at = -inf  # since when these answers were gathered
         self._cleared = 0  # the number of the last transition whose way was cleared
 
@@ -157,9 +161,9 @@ class Parking:
         homes = self._cluster_state.homes
         return [pod for pod in labelled if instance_of(pod) == resource and home_of(pod) in homes]
 
-    def unwarmed(self) -> dict[str, str]:
-        """The resources of which no pod is parked and warm where one should be, and where that is."""
-        return {resource: node for resource, node in self._wanted.items() if self.standby_of(resource) != node}
+    def wanted(self) -> dict[str, str]:
+        """The node on which a pod of each resource should be parked."""
+        return dict(self._wanted)
 
     def clear_the_way(self) -> None:
         """When a transition begins: send away parked pods that would win a disk which is not meant for them.
@@ -197,25 +201,33 @@ class Parking:
         self._note_returns(nodes, began)
         seen = self._observations
         left = tuple((seen.host(node).leftovers, seen.has_looked(node)) for node in sorted(nodes))
-        situation = (self._transitions.changes, self._transitions.idle, tuple(sorted(nodes.items())), left)
+        progress = (self._transitions.changes, self._transitions.idle, self._under_way_since)
+        situation = (progress, tuple(sorted(nodes.items())), left)
         if situation != self._looked_when or (
             not self._left and began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
         ):
             self._looked_when, self._looked_at = situation, began
-            if self._cluster.configured.dated and began - self._asked_at >= _BY_THE_CLOCK_S:
-                self._successors, self._asked_at = {}, began
+            self._forget_old_answers(began)
             active = self._active()
             wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]
             self._left = deque(wanted)
             if self._transitions.idle:  # else what is not active may be about to start, with its standby's help
                 self._forget_others({primitive.id for primitive in wanted})
         moving = self._moving()
-        while self._left:  # the scheduler may be asked: the rest waits for the next rounds, which renew the lease
+        while self._left and self._clock() - began < _SLICE_S:
             primitive = self._left.popleft()
-            if primitive.id not in moving:
-                self._look_after(primitive, self._cache)
-            if self._clock() - began >= _SLICE_S:
+            if primitive.id not in moving and not self._look_after(primitive, self._cache):
+                self._left.appendleft(primitive)
                 break
+
+    def _forget_old_answers(self, now: float) -> None:
+        by_the_clock = self._cluster.configured.dated and now - self._asked_at >= _BY_THE_CLOCK_S
+        if by_the_clock:
+            self._asked_at = now
+        for (node, ruled), (cib, answer) in list(self._successors.items()):
+            if by_the_clock or cib is not self._cluster.cib(ruled=ruled):
+                answer.cancel()
+                del self._successors[node, ruled]
 
     def _forget_others(self, looked_after: Collection[str]) -> None:
         self._doubled.intersection_update(looked_after)
@@ -253,16 +265,24 @@ class Parking:
         values = agent.metadata.with_defaults(values_of(primitive))
         return "park" in agent.other_actions() and values.get("park") == "true"
 
-    def _look_after(self, primitive: Primitive, cache: Cache) -> None:
+    def _look_after(self, primitive: Primitive, cache: Cache) -> bool:
+        """False: not yet; the scheduler is being asked."""
         pods = self._pods(primitive.id, cache)
         active = [node_of(pod) for pod in pods if judge_pod(pod).state is PodState.READY]
         if len(active) != 1 or any(record.target.node == active[0] for record in self._fences.running):
-            return
+            return True
         wanted = None
         if all(self._is_safe(pod, cache) for pod in pods):
-            wanted = self._without(active[0], ruled=True).get(primitive.id)
-            if wanted is None and self._cluster_state.rules:
-                wanted = self._without(active[0], ruled=False).get(primitive.id)
+            for ruled in (True, False) if self._cluster_state.rules else (True,):
+                if not (answer := self._without(active[0], ruled=ruled)).done():
+                    return False
+                if (wanted := answer.result().get(primitive.id)) is not None:
+                    break
+        self._keep_parked(primitive, pods, wanted, cache)
+        return True
+
+    def _keep_parked(self, primitive: Primitive, pods: Sequence[Obj], wanted: GraphAction | None, cache: Cache) -> None:
+        """wanted: the start that would follow the loss of its node."""
         if wanted is None:
             self._wanted.pop(primitive.id, None)
         else:
@@ -281,13 +301,13 @@ class Parking:
         if wanted.node not in parked or self._unseen_for_s(wanted.node, cache) < _UNSURE_S:
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
 
-    def _without(self, node: str, *, ruled: bool) -> Mapping[str, GraphAction]:
-        """`successors`: one answer of the scheduler does for all that runs on a node, until something changes."""
-        cib = self._cluster.cib(ruled=ruled)
-        known = self._successors.get((node, ruled))
-        if known is None or known[0] is not cib:
-            known = self._successors[node, ruled] = cib, successors(cib, node, self._cluster.time())
-        return known[1]
+    def _without(self, node: str, *, ruled: bool) -> Future[dict[str, GraphAction]]:
+        """`successors`: one answer does for all that runs on a node until all were looked after, and from then on for
+        as long as nothing changes."""
+        if (node, ruled) not in self._successors:
+            cib = self._cluster.cib(ruled=ruled)
+            self._successors[node, ruled] = cib, self._submit(partial(successors, cib, node, self._cluster.time()))
+        return self._successors[node, ruled][1]
 
     def _may_warm(self, node: str) -> bool:
         return self._cluster_state.membership(node) in UP and not self._observations.host(node).kubelet

@@ -7,7 +7,7 @@ the number of resources.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Container, Iterable
 from concurrent.futures import Future
 from dataclasses import replace
 from typing import Any
@@ -16,6 +16,7 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib
+from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.controller.present import present
 from hamgr.controller.status.health import Stranded
@@ -90,24 +91,10 @@ def _goes_on(work: WorkingSet, name: str) -> bool:
     return leaf.assigned_to is not None
 
 
-Submit = Callable[[Callable[[], Any]], "Future[Any]"]
-
-
-def at_once(question: Callable[[], Any]) -> Future[Any]:
-    """Answer a question here and now: for those who have the time."""
-    answer: Future[Any] = Future()
-    try:
-        answer.set_result(question())
-    except Exception as error:  # noqa: BLE001  as a pool does it
-        answer.set_exception(error)
-    return answer
-
-
 class Outlook:
     """Keeps the answers for the present situation. Used by the control thread alone; the scheduler runs beside it."""
 
     def __init__(self, parts: Parts, submit: Submit) -> None:
-        """submit: has a question answered, elsewhere."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions

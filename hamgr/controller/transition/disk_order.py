@@ -8,20 +8,16 @@ An instance beyond a lowered clone-max is none of the clone's any more, and no p
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping
-from functools import lru_cache
 from itertools import pairwise
-from typing import Any
-
-import yaml
 
 from hamgr.cib import history
 from hamgr.cib.digest import digest
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, NodeState, ResourceHistory
 from hamgr.clusterfile.agents import Agents, capabilities_of, name_of
+from hamgr.controller.templates import volumes_in
 from hamgr.controller.tree import Configured
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -129,14 +125,14 @@ def _before_starts(
 
     A pod whose template is elsewhere does not say which disks it uses; that it is of the same group says enough.
     """
+    starts = [(action, uses_of(action.params)) for action in transition.actions if action.task == "start"]
     for stop, entry in stops:
-        started = entry.started
-        uses = frozenset[tuple[str, str]]() if started is None else uses_of(started.params)
-        for start in transition.actions:
-            if start.task != "start" or start.resource == stop.resource or started is None:
-                continue
-            together = started.group and groups.get(start.resource) == started.group
-            if (together and started.agent == start.agent) or uses & uses_of(start.params):
+        if (started := entry.started) is None:
+            continue
+        uses = uses_of(started.params)
+        for start, wanted in starts:
+            together = started.group and groups.get(start.resource) == started.group and started.agent == start.agent
+            if start.resource != stop.resource and (together or uses & wanted):
                 yield stop.id, start.id
 
 
@@ -165,26 +161,6 @@ def _leads_to(following: Mapping[int, set[int]], start: int, end: int) -> bool:
     return False
 
 
-@lru_cache(maxsize=512)
-def _claims_in(template: str) -> tuple[str, ...]:
-    """The claims in a pod template in text; of one that nobody can read, no pod was ever made."""
-    parsed = _parsed(template)
-    if not isinstance(parsed, dict):
-        return ()
-    spec = parsed if "containers" in parsed else parsed.get("spec")
-    listed = spec.get("volumes") if isinstance(spec, dict) else None
-    found = [v.get("persistentVolumeClaim") for v in listed or () if isinstance(v, dict)]
-    return tuple(str(claim["claimName"]) for claim in found if isinstance(claim, dict) and claim.get("claimName"))
-
-
-def _parsed(template: str) -> Any:
-    if "persistentVolumeClaim" not in template:
-        return None
-    try:
-        return json.loads(template)
-    except ValueError:
-        pass
-    try:
-        return yaml.safe_load(template)
-    except (yaml.YAMLError, RecursionError):
-        return None
+def _claims_in(template: str) -> Iterator[str]:
+    found = (volume.get("persistentVolumeClaim") for volume in volumes_in(template))
+    return (str(claim["claimName"]) for claim in found if isinstance(claim, dict) and claim.get("claimName"))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -17,7 +18,9 @@ from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Vacancy
 from hamgr.controller.loop import Controller
 from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.status.draft import Draft
 from hamgr.executor.executor import ExecutorDeps
+from hamgr.executor.operations import Op
 from hamgr.executor.registry import Registry
 from hamgr.kube.objects import NODE
 from hamgr.store import Store, StoreConfig, read_events
@@ -172,8 +175,11 @@ def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> 
     assert running.controller.leadership.token == token
 
 
-def test_a_status_that_cannot_be_made_does_not_cost_the_leadership(run: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("hamgr.controller.status.report.Reporter.document", lambda _self: 1 / 0)
+@pytest.mark.parametrize("step", ["report.Reporter._begin", "draft.Draft.filled_in", "report.Reporter._finish"])
+def test_a_status_that_cannot_be_made_does_not_cost_the_leadership(
+    step: str, run: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(f"hamgr.controller.status.{step}", lambda *_: 1 / 0)
     running = run()
     wait_until(lambda: running.leads)
     token = running.controller.leadership.token
@@ -313,3 +319,81 @@ def test_however_long_it_takes_to_read_a_large_cluster_the_leadership_is_renewed
     monkeypatch.setattr(session.LeaderSession, "_configure", slowly(session.LeaderSession._configure))
     run()
     wait_until(lambda: store.get("status") is not None, 30)
+
+
+def work(for_s: float, until: Callable[[], bool] = lambda: False) -> None:
+    """Keep a processor busy."""
+    began = time.monotonic()
+    while time.monotonic() - began < for_s and not until():
+        sum(range(1000))
+
+
+def in_one_round(running: Running, monkeypatch: pytest.MonkeyPatch, step: Callable[[], object]) -> None:
+    """Have the leader's loop do this, without a break in which it could renew."""
+    done = threading.Event()
+    monkeypatch.setattr(session.LeaderSession, "_take", lambda *_: done.is_set() or (step(), done.set()))
+    running.controller._post(running.controller._epoch, Vacancy())
+    assert done.wait(60)
+
+
+def leading(run: Any, store: Store) -> Running:
+    running: Running = run()
+    wait_until(lambda: store.get("status") is not None)
+    return running
+
+
+def test_one_step_that_takes_longer_than_the_lease_does_not_cost_it(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The scheduler with 200 databases on a busy machine; the next leader would have to ask it, too."""
+    running = leading(run, store)
+    token = running.controller.leadership.token
+    in_one_round(running, monkeypatch, lambda: work(5.5))
+    running.let_pass(2)
+    assert running.controller.leadership.token == token
+
+
+@pytest.mark.parametrize("in_circles", [False, True])
+def test_a_step_that_hangs_or_goes_in_circles_costs_the_lease(
+    in_circles: bool, run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    running, led = leading(run, store), []
+
+    def step() -> None:
+        work(15 if in_circles else 0.2, lambda: not running.leads)
+        with suppress(AssertionError):
+            wait_until(lambda: not running.leads, 0.1 if in_circles else 12)
+        led.append(running.leads)
+
+    if in_circles:
+        monkeypatch.setattr("hamgr.controller.busy._LONGEST_S", 1.0)
+    in_one_round(running, monkeypatch, step)
+    assert led == [False]
+
+
+def test_no_action_begins_beside_a_busy_loop_and_it_does_right_after(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr.executor.executor._RETRY_S", 600.0)
+    running, begun, meanwhile = leading(run, store), threading.Event(), []
+    monkeypatch.setattr("hamgr.executor.executor.Executor._perform", lambda *_: begun.set())
+
+    def step() -> None:
+        work(30, running.controller._busy.is_busy)
+        running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
+        meanwhile.append(begun.wait(0.5))
+
+    in_one_round(running, monkeypatch, step)
+    assert meanwhile == [False]
+    assert begun.wait(10)
+
+
+def test_the_loop_goes_on_while_a_status_is_being_made(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    may_end, filled_in = threading.Event(), Draft.filled_in
+    monkeypatch.setattr(Draft, "filled_in", lambda draft: may_end.wait(30) and filled_in(draft))
+    running = run()
+    wait_until(lambda: running.leads)
+    running.let_pass(5)
+    assert store.get("status") is None
+    may_end.set()
+    wait_until(lambda: store.get("status") is not None)

@@ -362,14 +362,3 @@ def test_who_has_counted_as_no_leader_for_a_moment_is_none(store: Store, monkeyp
     with pytest.raises(Deposed, match="too late"):
         leadership.renew()
     assert not leadership.valid()
-
-
-def test_a_renewal_that_etcd_was_slow_to_answer_was_not_neglected(store: Store) -> None:
-    """No action begins while it is: with a slow etcd none ever would."""
-    clock = SteppedClock()
-    leadership = leading(store, ttl_s=30, clock=clock)
-    clock.ahead = 8.0
-    assert leadership.neglected_s() >= 2
-    assert leadership.renew()  # it counts as sent by the store's clock, 8 s ago
-    assert leadership.renews_in_s() < -1
-    assert leadership.neglected_s() < 1

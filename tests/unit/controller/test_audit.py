@@ -6,13 +6,12 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.leader_world import World
+from fixtures.leader_world import World, published_by, reporter_of
 
 from hamgr.cib import history
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.pods.audit import Kind, Known, Rule, audit
-from hamgr.controller.status.report import Reporter
 
 FILE = """\
 cluster: test
@@ -250,11 +249,11 @@ def test_what_is_stopped_on_record_is_down_for_the_audit() -> None:
 def test_it_is_critical_for_whoever_watches_the_cluster() -> None:
     world = at_rest()
     leadership: Any = SimpleNamespace(token=None, node="n1")
-    reporter = Reporter(world.parts, world.leader, leadership, None, dict)
-    before = render_oneline(reporter.document())[1]
+    reporter = reporter_of(world, leadership)
+    before = render_oneline(published_by(reporter))[1]
     assert before < 2
     look(world, default("n2", name="db-by-hand"))
-    line, code = render_oneline(reporter.document())
+    line, code = render_oneline(published_by(reporter))
     assert code == 2
     assert "pod default/db-by-hand runs on n2" in line
-    assert "pod default/db-by-hand runs on n2" in render_status(reporter.document())
+    assert "pod default/db-by-hand runs on n2" in render_status(published_by(reporter))

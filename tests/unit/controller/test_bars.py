@@ -31,7 +31,9 @@ def zoned(name: str, zone: str) -> dict[str, Any]:
 
 def bars(resources: str, **given: Any) -> dict[str, dict[str, str]]:
     volumes, workloads = given.get("volumes", {}), given.get("workloads", {})
-    found = find_bars(cib(resources), ZONES, volumes, workloads, given.get("active", ()), SPECS)
+    found = find_bars(
+        cib(resources), ZONES, volumes, workloads, lambda node: given.get("active", {}).get(node, ()), SPECS
+    )
     return {resource: dict(nodes) for resource, nodes in found.items()}
 
 
@@ -46,7 +48,7 @@ def test_a_template_with_a_selector_bars_the_nodes_without_the_label() -> None:
     spec = "{nodeSelector: {zone: b}, containers: [{name: c, image: i}]}"
     pod = f"- {{id: db, agent: pod, params: {{template: {{spec: {spec}}}}}}}"
     assert bars(pod) == {"db": {"n1": "nodeSelector wants zone=b"}}
-    assert bars(pod, active={("db", "n1")}) == {}  # IgnoredDuringExecution
+    assert bars(pod, active={"n1": ["db"]}) == {}  # IgnoredDuringExecution
 
 
 def test_a_lent_template_counts_and_so_do_the_claims_of_a_stateful_set() -> None:

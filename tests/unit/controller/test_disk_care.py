@@ -78,8 +78,8 @@ def test_the_claim_gets_the_finalizer_and_its_reclaim_policy_is_told_once() -> N
     told = [text for code, text in world.told if code == "reclaim-policy-delete"]
     assert len(told) == 1
     assert "PersistentVolume pv-1 has reclaim policy Delete" in told[0]
-    assert [notice.code for notice in world.leader.disks.notices()] == ["reclaim-policy-delete"]
-    assert list(world.leader.disks.findings()) == [], "it is no warning"
+    assert [notice.code for notice in world.leader.disks.notices(world.cluster.cib())] == ["reclaim-policy-delete"]
+    assert list(world.leader.disks.findings(world.cluster.cib())) == [], "it is no warning"
 
 
 def test_the_next_leader_does_not_tell_it_again() -> None:
@@ -171,7 +171,11 @@ def test_a_second_user_of_a_disk_is_not_started_and_comes_up_when_the_first_is_g
     world.executor.in_flight.clear()
     world.settle()
     assert (len(world.where("db")), world.where("dump")) == (1, [])
-    told = [(found.code, found.resource) for found in world.leader.disks.findings() if found.code == "disk-shared"]
+    told = [
+        (found.code, found.resource)
+        for found in world.leader.disks.findings(world.cluster.cib())
+        if found.code == "disk-shared"
+    ]
     assert told == [("disk-shared", "dump")]
     world.apply(TWO.replace("claim: data", "claim: other", 1))
     world.time += 10

@@ -10,12 +10,13 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.leader_world import FILE, World
+from fixtures.leader_world import FILE, World, at_once, published_by
 
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
 from hamgr.controller.placement.node_constraints import NodeRule
 from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.status.outlook import at_once
+from hamgr.controller.status.draft import Draft
+from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
 from hamgr.executor.ocf import ExecStatus
 from hamgr.fencer.reasons import reason
@@ -40,7 +41,9 @@ class Desk:
         self.unwarmed: dict[str, str] = {}
         leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1", fenced_txn=lambda **_more: 1)
         self.reporter = Reporter(
-            world.parts, world.leader, leadership, None, lambda: self.unwarmed, submit=self._submit
+            *(world.parts, world.leader, leadership, None, lambda: self.unwarmed),
+            submit=at_once,
+            outlook=Outlook(world.parts, self._submit),
         )
         self.busy: list[tuple[Callable[[], Any], Future[Any]]] | None = None  # questions that nobody has answered yet
 
@@ -52,10 +55,10 @@ class Desk:
 
     def look(self, after_s: float = 0.0) -> StatusDoc:
         """The status now, or after so much longer of the same. The leader's term itself does not go on meanwhile."""
-        document = self.reporter.document()
+        document = published_by(self.reporter)
         if after_s:
             self.world.time += after_s
-            document = self.reporter.document()
+            document = published_by(self.reporter)
         return document
 
     def look_ahead(self) -> StatusDoc:
@@ -63,7 +66,7 @@ class Desk:
         for _ in range(4):
             self.world.time += 1.0
             self.reporter.publish(news=True)
-        return self.reporter.document()
+        return published_by(self.reporter)
 
 
 def override(world: World, change: Callable[[Overrides], Overrides]) -> None:
@@ -567,9 +570,10 @@ def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
     took_s: float, made_at: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     desk, made = Desk(running()), []
-    monkeypatch.setattr("hamgr.controller.status.report.time", SimpleNamespace(thread_time=count(0, took_s).__next__))
-    document = desk.reporter.document
-    monkeypatch.setattr(desk.reporter, "document", lambda: made.append(int(desk.world.time) - 1000) or document())
+    ticks = count(0, took_s / 3)  # it is made in three steps
+    monkeypatch.setattr("hamgr.controller.status.report.time", SimpleNamespace(thread_time=ticks.__next__))
+    filled_in = Draft.filled_in
+    monkeypatch.setattr(Draft, "filled_in", lambda draft: made.append(draft.now - 1000) or filled_in(draft))
     for second in range(1, 23):
         desk.world.time = 1000.0 + second
         desk.reporter.publish(news=False)

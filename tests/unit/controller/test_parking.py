@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from concurrent.futures import Future
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
 import pytest
-from fixtures.leader_world import World, cluster_file
+from fixtures.leader_world import World, at_once, cluster_file
 
 from hamgr.cib import history
 from hamgr.controller.fencing.targets import PodTarget
@@ -99,7 +100,7 @@ def _pod(node: str, parked: bool) -> dict[str, Any]:
 
 
 def parking_of(world: World, pods: Pods | None) -> Parking:
-    return Parking(world.parts, world.leader.fences, pods)  # type: ignore[arg-type]
+    return Parking(world.parts, world.leader.fences, pods, at_once)  # type: ignore[arg-type]
 
 
 def orders(world: World, pods: Pods | None, parking: Parking | None = None) -> list[tuple[str, str]]:
@@ -329,7 +330,7 @@ def test_where_nothing_is_under_way_nobody_has_to_make_way() -> None:
 
 
 def test_many_databases_are_looked_after_a_slice_a_round(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each costs a question to the scheduler: a hundred of them took three times the leader's deadline in one round."""
+    """Lost nodes and requests are seen to in between."""
     line = '  - {{id: db{0}, agent: pod, params: {{image: "db:1", claim: data{0}, mount_path: /data}}}}\n'
     world = World.at_rest(
         "cluster: test\nnodes: [n1, n2, n3]\nresources:\n" + "".join(line.format(n) for n in range(10))
@@ -337,9 +338,10 @@ def test_many_databases_are_looked_after_a_slice_a_round(monkeypatch: pytest.Mon
     parking = parking_of(world, Pods())
     asked: list[str] = []
 
-    def look_after(primitive: Any, _cache: object) -> None:
+    def look_after(primitive: Any, _cache: object) -> bool:
         asked.append(primitive.id)
-        world.time += 0.2
+        world.time += 0.06
+        return True
 
     monkeypatch.setattr(parking, "_look_after", look_after)
     rounds = []
@@ -697,3 +699,44 @@ def test_without_such_a_rule_the_scheduler_is_not_asked_again_about_the_same(mon
     monkeypatch.setattr("hamgr.controller.standby.parking.successors", lambda *_: pytest.fail("it was asked"))
     world.advance(600)  # with the look that cluster-recheck-interval brings
     assert orders(world, pods, parking) == [("park", "n2")]
+
+
+class Questions:
+    """What the scheduler was asked beside the loop, and has not answered yet."""
+
+    def __init__(self) -> None:
+        self.open: list[tuple[Callable[[], Any], Future[Any]]] = []
+
+    def submit(self, question: Callable[[], Any]) -> Future[Any]:
+        self.open.append((question, Future()))
+        return self.open[-1][1]
+
+    def answer_first(self) -> None:
+        question, answer = self.open.pop(0)
+        answer.set_running_or_notify_cancel()
+        answer.set_result(question())
+
+
+def test_parking_waits_for_the_schedulers_answer_and_the_loop_does_not() -> None:
+    world, pods, questions = at_rest("n3"), Pods(n1=False, n2=True), Questions()
+    parking = Parking(world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
+    assert orders(world, pods, parking) == [], "no answer is no reason to send a standby away"
+    pods.nodes.pop("n2")
+    world.cluster_state.update("n3", lambda state: history.set_attributes(state, {"lag": "1"}))
+    assert orders(world, pods, parking) == []
+    assert len(questions.open) == 1, "were it asked anew at each change of the records, it might never answer"
+    questions.answer_first()
+    assert orders(world, pods, parking) == [("park", "n2")]
+
+
+def test_an_answer_from_before_an_operators_order_parks_nothing() -> None:
+    world, pods, questions = at_rest(text=THEN_N2), Pods(n1=False), Questions()
+    parking = Parking(world.parts, world.leader.fences, pods, questions.submit)  # type: ignore[arg-type]
+    parking.advance()
+    questions.answer_first()
+    world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute("n2", "standby", "on"))
+    world.transitions.reschedule("test")
+    world.settle()
+    assert orders(world, pods, parking) == []
+    questions.answer_first()
+    assert orders(world, pods, parking) == [("park", "n3")]

@@ -5,9 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fixtures.leader_world import World
+from scheduler.differential.clusters import NOW, cib_number
 
 from hamgr.cib.model import Cib, OpRecord, ResourceHistory
+from hamgr.cib.xml.document import load_xml
 from hamgr.controller.present import present
+from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.scheduler.unpack.status import unpack
 
 FILE = "cluster: test\nnodes: [n1, n2, n3]\nresources:\n  - {id: db, agent: dummy}\n"
 
@@ -41,3 +45,17 @@ def test_a_probe_that_has_found_nothing_says_how_a_migration_has_ended() -> None
     left = (op("migrate_to", 1, migrate_source="n1", migrate_target="n2"),)
     assert not present(with_ops(cib, n1=left), 2000).by_id["db"].failed
     assert present(with_ops(cib, n1=left, n2=(op("monitor", 2, 7),)), 2000).by_id["db"].failed
+
+
+def test_what_runs_on_a_node_is_the_same_without_the_resources_that_have_nothing_there() -> None:
+    def there(work: WorkingSet, name: str) -> list[str]:
+        return [rsc.history_id for node in work.nodes if node.name == name for rsc in node.running]
+
+    fewer = 0
+    for cib in (load_xml(cib_number(number)) for number in range(150)):
+        whole = unpack(cib, NOW)
+        for node in cib.nodes:
+            part = present(cib, NOW, node.name)
+            assert there(part, node.name) == there(whole, node.name)
+            fewer += len(part.resources) < len(whole.resources) and bool(there(whole, node.name))
+    assert fewer > 20

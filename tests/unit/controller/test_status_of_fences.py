@@ -6,11 +6,10 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.leader_world import World
+from fixtures.leader_world import World, published_by, reporter_of
 
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.status.report import Reporter
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.host import HostView
 from hamgr.store.values import Change, Entry
@@ -18,7 +17,7 @@ from hamgr.store.values import Change, Entry
 
 def document(world: World) -> StatusDoc:
     leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
-    return Reporter(world.parts, world.leader, leadership, None, dict).document()
+    return published_by(reporter_of(world, leadership))
 
 
 def node(world: World, name: str) -> NodeStatus:
@@ -90,12 +89,12 @@ def test_all_is_not_well_while_the_leader_does_not_see_kubernetes() -> None:
     """Everything runs, and nothing could be moved: an order to fence a node may wait for that as well."""
     world = World.at_rest()
     leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
-    reporter = Reporter(world.parts, world.leader, leadership, None, dict)
-    assert reporter.document().found == ()
+    reporter = reporter_of(world, leadership)
+    assert published_by(reporter).found == ()
     world.doubt = reason("api-stale", seconds=7.0)
-    assert reporter.document().found == ()
+    assert published_by(reporter).found == ()
     world.advance(2.0)
-    (finding,) = reporter.document().found
+    (finding,) = published_by(reporter).found
     assert finding.code == "api-silent"
     assert finding.text.startswith(
         "the Kubernetes API server does not answer n1, which leads: nothing is started, moved"
