@@ -272,10 +272,12 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_CONFIGURED, str(error))
 
     def _step_towards_ready(self, ctx: ActionContext, wanted: Obj, begun: _Begun) -> ActionResult | Due | str:
-        name = name_of(wanted)
-        if (elsewhere := self._clear_other_nodes(ctx)) is not None:
+        name, kube, namespace = name_of(wanted), access(ctx).kube, ctx.text("namespace")
+        # The siblings in an anonymous clone are no other instance than itself.
+        pods = [] if ctx.in_anonymous_clone else of_resource(kube, ctx.cluster, ctx.name, namespace)
+        if (elsewhere := self._clear_other_nodes(ctx, pods)) is not None:
             return elsewhere
-        pod = find(access(ctx).kube, name, ctx.text("namespace"))
+        pod = next((pod for pod in pods if name_of(pod) == name), None) or find(kube, name, namespace)
         if pod is None or self._is_leftover(ctx, pod):
             return self._create(ctx, wanted, begun, pod)
         if not is_ours(pod, ctx.cluster, ctx.name):
@@ -342,21 +344,18 @@ class PodAgent(Agent):
         begun.crashed_at = begun.crashed_at or ctx.clock()
         return judged.why if ctx.clock() - begun.crashed_at < _LOOK_AT_DISK_S else ""
 
-    def _clear_other_nodes(self, ctx: ActionContext) -> ActionResult | str | None:
+    def _clear_other_nodes(self, ctx: ActionContext, pods: Iterable[Obj]) -> ActionResult | str | None:
         """Send away this resource's parked pods on other nodes; what else of it is there, None for nothing.
 
         Deletion takes a pod that never ran out of the race for the volume at once, whether its kubelet lives or not.
         """
-        if ctx.in_anonymous_clone:
-            return None  # its siblings are no other instance than itself
-        via = access(ctx)
-        for pod in of_resource(via.kube, ctx.cluster, ctx.name, ctx.text("namespace")):
+        for pod in pods:
             judged = judge_pod(pod)
             if is_unbound(pod) or node_of(pod) == ctx.node or judged.state is PodState.ENDED or is_over(pod):
                 continue  # of what is not bound its name takes care: it is nowhere
             if is_parked(pod):
                 if not is_terminating(pod):
-                    delete_gracefully(via.kube, pod)
+                    delete_gracefully(access(ctx).kube, pod)
             elif judged.state is PodState.TERMINATING:
                 return f"pod {name_of(pod)} is still being stopped on {node_of(pod)}"
             else:

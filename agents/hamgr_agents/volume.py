@@ -501,7 +501,7 @@ def _disk_watch(ctx: ActionContext) -> Callable[[], object]:
 def _node(ctx: ActionContext) -> Obj | None:
     """The Node object as the API server has it now; None: somebody has deleted it."""
     try:
-        return access(ctx).kube.get(NODE.path(ctx.node))
+        return access(ctx).kube.get_shared(NODE.path(ctx.node))
     except NotFound:
         return None
 

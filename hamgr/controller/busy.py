@@ -1,6 +1,6 @@
 """A control loop that has much to work out: its lead is renewed for it, and what would slow it down waits.
 
-Python runs one thread at a time. Beside 32 busy workers on a busy machine, a third of a second of the scheduler's takes
+Python runs one thread at a time. Beside many workers on a busy machine, a third of a second of the scheduler's takes
 longer than the lease lasts, and the next leader would have more to work out still. A loop that hangs must lose the lead
 all the same. The two are told apart by the processor time of its thread: one that waits uses none.
 """
@@ -21,8 +21,8 @@ from hamgr.store.leadership import Leadership
 
 _LONGEST_S = 20.0  # of one round: a loop that works for longer goes in circles
 _LATE_S = 0.1  # by which a renewal is, when it is looked whether the loop works
-_WORKED_S = 0.1  # of processor time for each renewal: to wait takes less, also by asking again and again
-_BUSY_S = 0.05  # of processor time in one round
+_WORKED_S = 0.03  # of processor time for each renewal: to wait takes less
+_BUSY_S = 0.1  # that a round has lasted
 _NOT_LEADING_S = 1.0
 _COLLECT_AFTER = 300_000  # objects
 
@@ -31,10 +31,9 @@ log = structlog.get_logger(__name__)
 
 @dataclass(slots=True)
 class _Round:
-    """began: monotonic seconds. used_s: the loop's processor time then; renewed_s: at the last renewal known of."""
+    """began: monotonic seconds. renewed_s: the loop's processor time then, or at the last renewal known of."""
 
     began: float
-    used_s: float
     renewed_s: float
     holds_back: bool = False
 
@@ -64,8 +63,7 @@ class BusyLoop:
     @contextmanager
     def round(self, go_on: Callable[[], None]) -> Iterator[None]:
         """Around each round. go_on: called after one in which `is_busy` has said yes."""
-        used_s = self._used_s()
-        self._round = present = _Round(self._clock(), used_s, used_s)
+        self._round = present = _Round(self._clock(), self._used_s())
         try:
             with FEWER_COLLECTIONS():
                 yield
@@ -75,9 +73,9 @@ class BusyLoop:
                 go_on()
 
     def is_busy(self) -> bool:
-        """Whether it is in the middle of a round with much to work out: what can wait should. From any thread."""
+        """Whether it is in the middle of a round that takes long: what can wait should. From any thread."""
         present = self._round
-        if present is None or self._used_s() - present.used_s < _BUSY_S:
+        if present is None or self._clock() - present.began < _BUSY_S:
             return False
         present.holds_back = True
         return self._round is present

@@ -530,9 +530,9 @@ class Executor:
             recurring.next_at = self._clock() + pause
 
     def _come_back(self, run: _Run) -> None:
-        for recurring in self._recurring.values():
-            if recurring.stuck is run:
-                recurring.stuck = None
+        recurring = self._recurring.get(run.op.identity)
+        if recurring is not None and recurring.stuck is run:
+            recurring.stuck = None
 
     def _end_monitors(self, lane: tuple[str, str]) -> None:
         for identity in [key for key, recurring in self._recurring.items() if recurring.op.lane == lane]:

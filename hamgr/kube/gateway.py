@@ -101,6 +101,7 @@ class Kube:
         self._closing = threading.Event()
         self._gates: tuple[Gate, ...] = ()
         self._lists = BatchedReads[Listing](_BATCH_S)
+        self._gets = BatchedReads[Obj](_BATCH_S)
 
     def behind(self, gate: Gate) -> Kube:
         """The same connections, for requests that pass this gate as well before they change anything."""
@@ -133,6 +134,10 @@ class Kube:
         if f"/{SECRET.plural}/" in path:
             READ.remember(path, found.get("data") or {})
         return found
+
+    def get_shared(self, path: str) -> Obj:
+        """`get` for what many actions read at once, such as their Node. They get the same object: do not change it."""
+        return self.get(path) if TRACING.is_heard else self._gets.read(path, lambda: self.get(path))
 
     def list(self, path: str, *, label_selector: str = "", field_selector: str = "") -> Listing:
         """GET a whole collection, page by page. Threads that ask at once get the same objects: do not change them.

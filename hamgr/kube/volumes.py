@@ -180,7 +180,7 @@ def attach_required(kube: Kube, driver: str) -> bool:
     A driver without CSIDriver object counts as attaching, as for Kubernetes itself.
     """
     try:
-        spec = kube.get(CSI_DRIVER.path(driver)).get("spec") or {}
+        spec = kube.get_shared(CSI_DRIVER.path(driver)).get("spec") or {}
     except NotFound:
         return True
     return bool(spec.get("attachRequired", True))

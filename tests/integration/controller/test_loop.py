@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -361,8 +360,8 @@ def test_a_step_that_hangs_or_goes_in_circles_costs_the_lease(
 
     def step() -> None:
         work(15 if in_circles else 0.2, lambda: not running.leads)
-        with suppress(AssertionError):
-            wait_until(lambda: not running.leads, 0.1 if in_circles else 12)
+        for _ in range(0 if in_circles else 24):
+            time.sleep(0.5 if running.leads else 0)
         led.append(running.leads)
 
     if in_circles:
@@ -379,7 +378,7 @@ def test_no_action_begins_beside_a_busy_loop_and_it_does_right_after(
     monkeypatch.setattr("hamgr.executor.executor.Executor._perform", lambda *_: begun.set())
 
     def step() -> None:
-        work(30, running.controller._busy.is_busy)
+        work(0.2)
         running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
         meanwhile.append(begun.wait(0.5))
 
