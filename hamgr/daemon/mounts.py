@@ -120,6 +120,7 @@ class MountQuestions:
         question = _Question(uuid.uuid4().hex, lease, expires)
         self._store.transact(puts={f"{ASKS}{node}/{question.id}": Leased(_body(subject), lease)})
         with self._lock:  # not while etcd writes: fifty starts ask at once
+            self._open = {key: each for key, each in self._open.items() if self._clock() < each.expires}
             self._open[(node, subject)] = question
         return question, True
 

@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -56,7 +57,7 @@ from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, NODE, POD, PV, Obj
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import volume_of
 from hamgr.store.drill import END_PROCESSES
@@ -389,6 +390,9 @@ class _FencerFactory:
                 last_seen=lambda name, namespace: sight.cache.final_state(POD, name, namespace) if sight else None,
                 unmounted=self._unmounted,
                 kubelet_lives=kubelet_lives,
+                until_detached=partial(sight.cache.until_one_goes, VOLUME_ATTACHMENT)
+                if sight
+                else lambda _: time.sleep,
                 confirmed=records.confirmed,
                 programs=fence_programs(self._settings),
                 clock=time.monotonic,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -27,6 +27,7 @@ class FencerDeps:
     unmounted(node, pv): whether the hamgrd on that node has proved that the volume is mounted there no more.
     kubelet_lives(node, within_s): whether the node's kubelet has shown life within the last so many seconds; asking
         makes it find out.
+    until_detached(attachments): a pause that a watch ends early when one of them goes: a reason to look, no proof.
     programs: which fence agents this node runs.
     superseded_by(fence): the fence that has taken the place of that one; empty: none.
     confirmed: whether etcd says now that this process leads: the last look before a device is told, which knows no
@@ -46,6 +47,7 @@ class FencerDeps:
     promise_stands: Callable[[Target], bool] = lambda _target: True
     unmounted: Callable[[str, str], bool] = lambda _node, _pv: False
     kubelet_lives: Callable[[str, float], bool] = lambda _node, _within_s: False
+    until_detached: Callable[[Iterable[str]], Callable[[float], object]] = lambda _attachments: time.sleep
     programs: Programs = field(default_factory=Programs)
     superseded_by: Callable[[str], str] = lambda _fence: ""
     confirmed: Callable[[], bool] = lambda: True

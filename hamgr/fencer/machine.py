@@ -11,7 +11,7 @@ leaves volumesInUse only after the proof.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeAlias
@@ -64,7 +64,7 @@ class Adopt:
 
 @dataclass(frozen=True, slots=True)
 class Prove:
-    """Write down that single volumes are gone from the node, while others are still waited for."""
+    """Write down that single volumes are gone from the node, before the fence has ended."""
 
     proofs: tuple[Proof, ...]
 
@@ -273,30 +273,27 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
     to_delete = tuple(volume for volume in there if not attached[volume.pv].leaving)
     if to_delete:
         return Act(Effect.DELETE_ATTACHMENT, volumes=to_delete)
-    if there:
-        early = _release_early(record, seen, {volume.pv for volume in there})
-        if early is not None:
-            return early
-        said = attached[there[0].pv].error
-        why = f" (it says: {said})" if said else ""
-        return Wait(reason("waiting-detach", pv=there[0].pv, node=record.target.node, why=why))
-    return _advance(record, () if record.proofs else _detach_proofs(record))
+    by_disk = _goes_by_disk(record, seen)
+    gone = tuple(volume for volume in record.volumes if by_disk and not attached[volume.pv].uid)
+    known = {proof.subject for proof in record.released}
+    if new_proofs := tuple(_detach_proof(volume, record.target.node) for volume in gone if volume.pv not in known):
+        return Prove(new_proofs)  # also of the last one: it is attached elsewhere while it is being released here
+    if not there:
+        return _advance(record, () if record.proofs else _detach_proofs(record))
+    if held := tuple(volume for volume in gone if volume.volume.unique_name in seen.node.in_use):
+        return Act(Effect.MARK_IN_USE, volumes=held)
+    said = attached[there[0].pv].error
+    why = f" (it says: {said})" if said else ""
+    return Wait(reason("waiting-detach", pv=there[0].pv, node=record.target.node, why=why))
 
 
-def _release_early(record: FenceRecord, seen: Seen, attached: Collection[str]) -> Step | None:
-    """What can be done for the volumes that are gone already, so that what was on them need not wait for the others.
+def _goes_by_disk(record: FenceRecord, seen: Seen) -> bool:
+    """Whether what was on a volume that is gone need not wait for the rest of the fence.
 
     Only of a node that is dead as far as anybody sees: a living kubelet has to report the unmount first.
     """
     lives = record.target.alive or seen.kubelet_lives
-    if not spec_of(record).proves_each_disk or record.target.pods is not None or lives:
-        return None
-    gone = tuple(volume for volume in record.volumes if volume.pv not in attached)
-    known = {proof.subject for proof in record.released}
-    if new := tuple(_detach_proof(volume, record.target.node) for volume in gone if volume.pv not in known):
-        return Prove(new)
-    held = tuple(volume for volume in gone if volume.volume.unique_name in seen.node.in_use)
-    return Act(Effect.MARK_IN_USE, volumes=held) if held else None
+    return spec_of(record).proves_each_disk and record.target.pods is None and not lives
 
 
 def _detach_proofs(record: FenceRecord) -> tuple[Proof, ...]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import replace
 
 import structlog
@@ -57,6 +57,7 @@ class Run:
         self._powered_on = False
         self._began = around.clock()
         self._unfit: Reason | None = None
+        self._until_detached: Callable[[float], object] = time.sleep
         self._begin_level()
 
     def to_the_end(self) -> FenceRecord:
@@ -91,6 +92,8 @@ class Run:
         try:
             if not self._delayed:
                 self._hold_back()
+            # Before the look: what goes during it is news.
+            self._until_detached = self._around.until_detached(volume.attachment for volume in self.record.volumes)
             seen = self._look()
             self._take(machine.next_step(self.record, seen), seen)
         except (NotOurs, Stopped, Superseded):
@@ -191,7 +194,11 @@ class Run:
                 self._fail(step.why)
             case Wait():
                 self._tell_wait(step.what)
-                self._rest(self._pause_s)
+                if self.record.phase is Phase.DETACH:
+                    self._rest(FIRST_PAUSE_S)
+                    self._until_detached(self._pause_s - FIRST_PAUSE_S)
+                else:
+                    self._rest(self._pause_s)
                 self._pause_s = min(self._pause_s * 1.4, LONGEST_PAUSE_S)
 
     def _tell_wait(self, what: Reason) -> None:

@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TypeVar
 
 import structlog
@@ -225,6 +226,11 @@ class Cache:
                 if left <= 0 or cancelled() or self._stopping.is_set():
                     return None
                 self._changed.wait(min(left, _WAIT_SLICE_S))
+
+    def until_one_goes(self, kind: Kind, names: Iterable[str]) -> Callable[[float], object]:
+        """A pause of so many seconds that ends early when one of those objects that are known now is gone."""
+        known = [name for name in names if self.get(kind, name) is not None]
+        return partial(self.wait_for, lambda: any(self.get(kind, name) is None for name in known) or None)
 
     def apply(self, reflector: _Reflector, changes: Iterable[tuple[str, Obj]]) -> None:
         """Take over what a watch or list has seen; for the reflectors alone."""

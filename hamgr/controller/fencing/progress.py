@@ -39,6 +39,7 @@ class FenceProgress:
         self._results = results
         self._in_flight = in_flight
         self._note_down = note_down
+        self._gone_early: dict[str, tuple[str, ...]] = {}  # by fence: what has left the node's records before its end
 
     def take(self, record: FenceRecord) -> None:
         """Take a fence's progress; a node that was fenced is down with nothing on it."""
@@ -47,7 +48,8 @@ class FenceProgress:
             self._let_go_on(record)
             return
         now = int(self._cluster.time().timestamp())
-        self._recorder.emit_fence(record, running_on(self._cluster.cib(), record.target.node, now))
+        there = running_on(self._cluster.cib(), record.target.node, now)
+        self._recorder.emit_fence(record, (*self._gone_early.pop(record.id, ()), *there))
         if ended.outcome is Outcome.SUPERSEDED:
             return  # who waits for it waits for the fence that has taken its place
         run = self._transitions.run
@@ -77,6 +79,7 @@ class FenceProgress:
         active = {e.id for s in cib.node_states if s.name == node for e in s.resources if history.is_active(e)}
         if gone := tuple(sorted(free & active)):
             self._results.stopped(node, gone, detached=True)
+            self._gone_early[record.id] = (*self._gone_early.get(record.id, ()), *gone)
         for fence in run.fences_of(node):
             run.graph.meet(fence, waiting_for_it(run.transition, free))
 

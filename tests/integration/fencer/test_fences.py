@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+import threading
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -19,6 +20,7 @@ from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Pattern, Phase, Target
 from hamgr.fencer.topology import Delay, FencingConfig, LevelConfig
 from hamgr.fencer.unfence import unfence, unfence_by_order
+from hamgr.kube.cache import Cache
 from hamgr.kube.objects import LABEL_ROLE, NODE, POD, PVC, SERVICE, STATEFUL_SET, VOLUME_ATTACHMENT
 from hamgr.kube.services import endpoints, lead_to
 
@@ -612,3 +614,24 @@ def test_a_pod_of_somebody_elses_with_our_labels_matters_to_no_fence(fence, worl
     assert [(pod.namespace, pod.name) for pod in record.pods] == [("default", "db-n1")]
     left = world.kube.list("/api/v1/pods").items
     assert sorted(pod["metadata"]["name"] for pod in left) == ["db-n1", "mine-n1"]
+
+
+def test_a_detach_is_noticed_when_a_watch_tells_of_it_and_not_at_the_next_look(
+    world: World, make_fencer: Callable[..., Fencer], records: MemoryRecords
+) -> None:
+    cache, pausing = Cache(world.kube, kinds=(VOLUME_ATTACHMENT,)), threading.Event()
+
+    def until_detached(names: Iterable[str]) -> Callable[[float], object]:
+        pause = cache.until_one_goes(VOLUME_ATTACHMENT, names)
+        return lambda _seconds: (pausing.set(), pause(3600))
+
+    world.attacher.allowed.clear()
+    cache.start()
+    try:
+        assert cache.wait_synced(30)
+        record = make_fencer(until_detached=until_detached).fence(N1, LOST, "hamgrd n2")
+        assert pausing.wait(30)
+        world.attacher.allowed.set()
+        wait_until(lambda: records.saved[record.id].outcome is Outcome.SUCCEEDED)
+    finally:
+        cache.stop()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 from fixtures.leader_world import World, cluster_file
@@ -149,3 +150,11 @@ def test_a_level_that_proves_the_node_off_is_waited_for_as_a_whole(levels: str, 
         world.transitions.run.transition,
     )
     assert any(wait.disks for wait in waits(file, world.cluster.cib(), transition, int(world.time))) is early
+
+
+def test_the_end_of_the_fence_names_what_has_gone_ahead_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, record = crashed()
+    told: dict[str, Any] = {}
+    monkeypatch.setattr(world.parts.recorder, "emit", lambda code, _text, **data: told.update({code: data}))
+    world.fenced(release(world, record, "a"))
+    assert told["fence"]["resources"] == ["a", "a-disk", "b", "b-disk", "other"]

@@ -22,7 +22,7 @@ from hamgr.fencer.machine import (
     next_step,
 )
 from hamgr.fencer.reasons import Reason, reason
-from hamgr.fencer.records import Outcome, Phase, PodRef, Proof, Target
+from hamgr.fencer.records import FenceRecord, Outcome, Phase, PodRef, Proof, Target
 from hamgr.fencer.seen import AttachmentSeen, Isolation, NodeSeen, PodSeen, RivalSeen, Seen
 from hamgr.fencer.topology import LevelConfig
 from hamgr.fencer.unfence import not_back
@@ -90,13 +90,20 @@ def test_a_foreign_pod_of_the_same_name_is_never_deleted() -> None:
     assert next_step(after_proof, replaced) == Advance(Phase.DETACH)
 
 
+def after_single_proofs(record: FenceRecord, sight: Seen) -> machine.Step:
+    """The step that follows the proof of each disk."""
+    step = next_step(record, sight)
+    assert isinstance(step, machine.Prove)
+    return next_step(replace(record, released=step.proofs), sight)
+
+
 def test_detach_ends_with_a_proof_only_when_the_attachment_is_gone() -> None:
     record = a_record(phase=Phase.DETACH)
     assert next_step(record, seen(None, ATTACHED)) == Act(Effect.DELETE_ATTACHMENT, volumes=(DISK,))
     waiting = next_step(record, seen(None, replace(ATTACHED, leaving=True, error="device busy")))
     assert isinstance(waiting, Wait)
     assert "device busy" in str(waiting.what)
-    done = next_step(record, seen(None, AttachmentSeen()))
+    done = after_single_proofs(record, seen(None, AttachmentSeen()))
     assert isinstance(done, Advance)
     assert done.to is Phase.PROVED
     assert [(proof.kind, proof.subject) for proof in done.proofs] == [("detached", "pv-1")]
@@ -130,7 +137,7 @@ def test_an_attachment_without_the_attachers_finalizer_proves_nothing() -> None:
 
 def test_what_was_never_attached_is_proved_as_such() -> None:
     record = a_record(phase=Phase.DETACH, volumes=(replace(DISK, attachment="", attachment_uid=""),))
-    step = next_step(record, seen(None, AttachmentSeen()))
+    step = after_single_proofs(record, seen(None, AttachmentSeen()))
     assert isinstance(step, Advance)
     assert [proof.kind for proof in step.proofs] == ["not-attached"]
     without = next_step(a_record(phase=Phase.DETACH, volumes=()), seen())
@@ -357,7 +364,7 @@ def test_waiting_beyond_the_time_out_fails_the_level_but_not_a_proved_fence() ->
     assert isinstance(failed, Fail)
     assert failed.why.code == "timeout"
     assert "has not confirmed the detach of pv-1 from n1" in str(failed.why)
-    in_the_end = next_step(record, seen(None, AttachmentSeen(), level_s=10.0))
+    in_the_end = after_single_proofs(record, seen(None, AttachmentSeen(), level_s=10.0))
     assert isinstance(in_the_end, Advance)
     assert [proof.kind for proof in in_the_end.proofs] == ["detached"]
     proved = a_record(LevelConfig("manual", timeout_s=10.0), phase=Phase.DETACH, proofs=(PROOF,))
@@ -491,3 +498,13 @@ def test_what_somebody_undoes_each_time_is_not_done_for_ever() -> None:
     assert isinstance(step, Advance)
     assert "comes back again and again" in str(step.note)
     assert next_step(a_record("node", phase=Phase.ISOLATE), seen(level_s=9999.0)) == Act(Effect.POWER_OFF)
+
+
+def test_the_only_disk_is_proved_gone_before_it_is_released_unless_its_kubelet_lives() -> None:
+    """By that proof it is attached elsewhere: the attach-detach controller waits for the release."""
+    record = a_record(phase=Phase.DETACH, pods=())
+    step = next_step(record, Seen())
+    assert isinstance(step, machine.Prove)
+    assert [(proof.kind, proof.subject) for proof in step.proofs] == [("detached", "pv-1")]
+    assert next_step(replace(record, released=step.proofs), Seen()) == Advance(Phase.PROVED, step.proofs)
+    assert next_step(record, Seen(kubelet_lives=True)) == Advance(Phase.PROVED, step.proofs)
