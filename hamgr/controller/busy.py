@@ -13,16 +13,18 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from math import inf
 
 import structlog
 
 from hamgr.store.errors import Deposed
 from hamgr.store.leadership import Leadership
 
-_LONGEST_S = 20.0  # of one round: a loop that works for longer goes in circles
+_LONGEST_S = 15.0  # of one round: a loop that works for longer goes in circles
 _LATE_S = 0.1  # by which a renewal is, when it is looked whether the loop works
 _WORKED_S = 0.03  # of processor time for each renewal: to wait takes less
 _BUSY_S = 0.1  # that a round has lasted
+_STEP_S, _STEP_WITHIN_S = 0.005, 0.2  # of processor time, within so long: with less it waits, for etcd say
 _NOT_LEADING_S = 1.0
 _COLLECT_AFTER = 300_000  # objects
 
@@ -31,10 +33,13 @@ log = structlog.get_logger(__name__)
 
 @dataclass(slots=True)
 class _Round:
-    """began: monotonic seconds. renewed_s: the loop's processor time then, or at the last renewal known of."""
+    """began: monotonic seconds. renewed_s: the loop's processor time then, or at the last renewal known of.
+    stepped_s: the same when it was last seen to have used some, which was at `stepped_at`."""
 
     began: float
     renewed_s: float
+    stepped_s: float
+    stepped_at: float = -inf
     holds_back: bool = False
 
 
@@ -63,7 +68,8 @@ class BusyLoop:
     @contextmanager
     def round(self, go_on: Callable[[], None]) -> Iterator[None]:
         """Around each round. go_on: called after one in which `is_busy` has said yes."""
-        self._round = present = _Round(self._clock(), self._used_s())
+        used_s = self._used_s()
+        self._round = present = _Round(self._clock(), used_s, used_s)
         try:
             with FEWER_COLLECTIONS():
                 yield
@@ -73,9 +79,13 @@ class BusyLoop:
                 go_on()
 
     def is_busy(self) -> bool:
-        """Whether it is in the middle of a round that takes long: what can wait should. From any thread."""
-        present = self._round
-        if present is None or self._clock() - present.began < _BUSY_S:
+        """Whether it works on a round that takes long: what can wait should. For one other thread."""
+        present, now, used_s = self._round, self._clock(), self._used_s()
+        if present is None:
+            return False
+        if used_s - present.stepped_s >= _STEP_S:
+            present.stepped_s, present.stepped_at = used_s, now
+        if now - present.began < _BUSY_S or now - present.stepped_at >= _STEP_WITHIN_S:
             return False
         present.holds_back = True
         return self._round is present
@@ -97,6 +107,8 @@ class BusyLoop:
                     leadership.renew()
                 except Deposed as error:  # the loop finds that out as soon as it asks
                     log.warning("not_renewed", why=str(error))
+                except Exception:
+                    log.exception("not_renewed")
 
 
 class _FewerCollections:

@@ -19,7 +19,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from math import inf
-from typing import Any
+from typing import Any, TypeAlias
 
 import structlog
 
@@ -66,6 +66,8 @@ _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
 
+_Answer: TypeAlias = Future[dict[str, GraphAction] | None]
+
 log = structlog.get_logger(__name__)
 
 
@@ -77,6 +79,14 @@ def successors(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction]:
     )
     transition = schedule(replace(cib, node_states=states), now)
     return {a.resource: a for a in reversed(transition.actions) if a.task == "start" and a.node != node}
+
+
+def _unless_it_fails(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction] | None:
+    try:
+        return successors(cib, node, now)
+    except Exception:  # what is parked stays so, until the next look
+        log.exception("scheduler_failed")
+        return None
 
 
 def is_warm(pod: Mapping[str, Any], cache: Cache, host: HostView) -> bool:
@@ -133,13 +143,14 @@ class Parking:
         self._cache = cache
         self._looked_at = -inf
         self._looked_when: object = None
+        self._looked_by: object = None  # the cluster file, operators' orders, and which nodes there were
         self._left: deque[Primitive] = deque()  # still to be looked after this time
         self._down_at: dict[str, float] = {}  # node: when it was last seen to be down, in monotonic seconds
         self._doubled: set[str] = set()  # resources whose standby stays until a better one is warm
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = -inf
-        self._successors: dict[tuple[str, bool], tuple[Cib, Future[dict[str, GraphAction]]]] = {}  # see `_without`
+        self._successors: dict[tuple[str, bool], tuple[Cib, _Answer]] = {}  # see `_without`
         self._asked_at = -inf  # since when these answers were gathered
         self._cleared = 0  # the number of the last transition whose way was cleared
 
@@ -201,12 +212,12 @@ class Parking:
         self._note_returns(nodes, began)
         seen = self._observations
         left = tuple((seen.host(node).leftovers, seen.has_looked(node)) for node in sorted(nodes))
-        progress = (self._transitions.changes, self._transitions.idle, self._under_way_since)
-        situation = (progress, tuple(sorted(nodes.items())), left)
-        if situation != self._looked_when or (
-            not self._left and began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
-        ):
-            self._looked_when, self._looked_at = situation, began
+        orders = (self._cluster.configuration, self._cluster_state.overrides, tuple(sorted(nodes.items())))
+        situation = (self._transitions.changes, self._transitions.idle, self._under_way_since, left)
+        is_due = situation != self._looked_when or began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
+        # Lesser news wait until all were looked after: they may come faster than the scheduler answers.
+        if orders != self._looked_by or (is_due and not self._left):
+            self._looked_by, self._looked_when, self._looked_at = orders, situation, began
             self._forget_old_answers(began)
             active = self._active()
             wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]
@@ -225,7 +236,8 @@ class Parking:
         if by_the_clock:
             self._asked_at = now
         for (node, ruled), (cib, answer) in list(self._successors.items()):
-            if by_the_clock or cib is not self._cluster.cib(ruled=ruled):
+            has_failed = answer.done() and answer.result() is None
+            if by_the_clock or has_failed or cib is not self._cluster.cib(ruled=ruled):
                 answer.cancel()
                 del self._successors[node, ruled]
 
@@ -276,7 +288,9 @@ class Parking:
             for ruled in (True, False) if self._cluster_state.rules else (True,):
                 if not (answer := self._without(active[0], ruled=ruled)).done():
                     return False
-                if (wanted := answer.result().get(primitive.id)) is not None:
+                if (starts := answer.result()) is None:
+                    return True
+                if (wanted := starts.get(primitive.id)) is not None:
                     break
         self._keep_parked(primitive, pods, wanted, cache)
         return True
@@ -301,12 +315,15 @@ class Parking:
         if wanted.node not in parked or self._unseen_for_s(wanted.node, cache) < _UNSURE_S:
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
 
-    def _without(self, node: str, *, ruled: bool) -> Future[dict[str, GraphAction]]:
+    def _without(self, node: str, *, ruled: bool) -> _Answer:
         """`successors`: one answer does for all that runs on a node until all were looked after, and from then on for
         as long as nothing changes."""
         if (node, ruled) not in self._successors:
             cib = self._cluster.cib(ruled=ruled)
-            self._successors[node, ruled] = cib, self._submit(partial(successors, cib, node, self._cluster.time()))
+            self._successors[node, ruled] = (
+                cib,
+                self._submit(partial(_unless_it_fails, cib, node, self._cluster.time())),
+            )
         return self._successors[node, ruled][1]
 
     def _may_warm(self, node: str) -> bool:

@@ -54,17 +54,11 @@ _NOT_HEARD_OF = "nothing was heard of it since: bring it back when it suits you"
 
 @dataclass(frozen=True, slots=True)
 class _Making:
-    """A document on its way, with the seconds of CPU that it takes elsewhere. insight: as of its moment, with all
-    standbys as unwarmed, and without accounts; None: nothing was configured."""
+    """A document on its way. insight: as of its moment, with all standbys as unwarmed, and without accounts; None:
+    nothing was configured."""
 
-    filled_in: Future[tuple[StatusDoc, float]]
+    filled_in: Future[StatusDoc]
     insight: Insight | None
-
-
-def _timed(work: Callable[[], T]) -> tuple[T, float]:
-    """Its outcome, and the seconds of CPU that it took."""
-    began = time.thread_time()
-    return work(), time.thread_time() - began
 
 
 class Reporter:
@@ -105,7 +99,7 @@ class Reporter:
         self._patience = Patience()
         self._published: StatusDoc | None = None
         self._at = self._published_at = float("-inf")
-        self._took_s = 0.0  # of CPU, for the last document
+        self._costs_s: list[float] = []  # of CPU, for each step of the last document
         self._news = True
         self._applied: Mapping[str, Any] = {}
         self.trouble = ""
@@ -122,19 +116,32 @@ class Reporter:
         """
         self._outlook.advance()
         self._news = self._news or news
+        self._write_when_made()
         if self._making is None and self._is_due():
-            self._at, self._news = self._clock(), False
-            self._making, self._took_s = _timed(self._begin)
-        if self._making is not None and self._making.filled_in.done():
-            making, self._making = self._making, None
-            self._took_s += _timed(lambda: self._write(self._finish(making)))[1] + making.filled_in.result()[1]
+            self._at, self._news, self._costs_s = self._clock(), False, []
+            self._making = self._timed(self._begin)
+            self._write_when_made()
+
+    def _write_when_made(self) -> None:
+        making = self._making
+        if making is not None and making.filled_in.done():
+            self._making = None
+            self._timed(lambda: self._write(self._finish(making)))
+
+    def _timed(self, step: Callable[[], T]) -> T:
+        """A step of making a document, in whatever thread; it costs also when it fails."""
+        began = time.thread_time()
+        try:
+            return step()
+        finally:
+            self._costs_s.append(time.thread_time() - began)
 
     def _is_due(self) -> bool:
-        since = self._clock() - self._at
+        since, took_s = self._clock() - self._at, sum(self._costs_s)
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
-        if self._news and since >= max(_AT_MOST_EVERY_S, self._took_s / share):
+        if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share):
             return True
-        return since >= max(_AGAIN_S, self._took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() else 0.0)
+        return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() else 0.0)
 
     def _is_fresh(self) -> bool:
         return self._clock() - self._published_at < _HEARTBEAT_S
@@ -175,10 +182,10 @@ class Reporter:
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),
         )
-        return _Making(self._submit(partial(_timed, draft.filled_in)), None if cib is None else insight)
+        return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight)
 
     def _finish(self, making: _Making) -> StatusDoc:
-        document, insight = making.filled_in.result()[0], making.insight
+        document, insight = making.filled_in.result(), making.insight
         if insight is None:
             return document.with_findings(document.findings)
         down = [leaf.id for resource in document.resources for leaf in needing_reasons(resource)]

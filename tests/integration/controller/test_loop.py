@@ -380,11 +380,26 @@ def test_no_action_begins_beside_a_busy_loop_and_it_does_right_after(
     def step() -> None:
         work(0.2)
         running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
-        meanwhile.append(begun.wait(0.5))
+        work(0.5)
+        meanwhile.append(begun.is_set())
 
     in_one_round(running, monkeypatch, step)
     assert meanwhile == [False]
     assert begun.wait(10)
+
+
+def test_actions_begin_beside_a_loop_that_waits(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With a slow etcd it hardly does anything else."""
+    running, begun, meanwhile = leading(run, store), threading.Event(), []
+    monkeypatch.setattr("hamgr.executor.executor.Executor._perform", lambda *_: begun.set())
+
+    def step() -> None:
+        work(0.2)
+        running.controller._session._parts.executor.run(Op("db", "dummy", "monitor", "n1"))  # type: ignore[union-attr]
+        meanwhile.append(begun.wait(3))
+
+    in_one_round(running, monkeypatch, step)
+    assert meanwhile == [True]
 
 
 def test_the_loop_goes_on_while_a_status_is_being_made(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -723,6 +723,8 @@ def test_parking_waits_for_the_schedulers_answer_and_the_loop_does_not() -> None
     assert orders(world, pods, parking) == [], "no answer is no reason to send a standby away"
     pods.nodes.pop("n2")
     world.cluster_state.update("n3", lambda state: history.set_attributes(state, {"lag": "1"}))
+    world.transitions.reschedule("db has new attributes")
+    world.settle()
     assert orders(world, pods, parking) == []
     assert len(questions.open) == 1, "were it asked anew at each change of the records, it might never answer"
     questions.answer_first()
@@ -740,3 +742,14 @@ def test_an_answer_from_before_an_operators_order_parks_nothing() -> None:
     assert orders(world, pods, parking) == []
     questions.answer_first()
     assert orders(world, pods, parking) == [("park", "n3")]
+
+
+def test_a_scheduler_that_has_failed_sends_no_standby_away_and_is_asked_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, pods = at_rest("n3"), Pods(n1=False, n2=True)
+    parking = parking_of(world, pods)
+    with monkeypatch.context() as patch:
+        patch.setattr("hamgr.controller.standby.parking.successors", lambda *_: 1 / 0)
+        assert orders(world, pods, parking) == []
+    pods.nodes.pop("n2")
+    world.time += 10
+    assert orders(world, pods, parking) == [("park", "n2")]
