@@ -71,13 +71,21 @@ class TemplateNotThere(TemplateError):
 def parse_template(text: str) -> Obj:
     """A pod template given as text, YAML or JSON: ``{metadata, spec}``, or a bare pod spec. Raises TemplateError."""
     try:
-        parsed = yaml.safe_load(text)
-    except yaml.YAMLError as error:
+        parsed = _loaded(text)
+    except (yaml.YAMLError, ValueError) as error:
         raise TemplateError(f"the template is not valid YAML: {' '.join(str(error).split())}") from error
     if not isinstance(parsed, dict):
         raise TemplateError("the template is not a mapping")
     template = {"spec": parsed} if "containers" in parsed else parsed
     return _checked(template, "the template")
+
+
+def _loaded(text: str) -> Any:
+    """Of the cluster file it comes as JSON, for which YAML's parser takes milliseconds, in each step of each start."""
+    try:
+        return json.loads(text)
+    except ValueError:
+        return yaml.safe_load(text)
 
 
 @lru_cache(maxsize=1024)

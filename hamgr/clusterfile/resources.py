@@ -32,6 +32,7 @@ from hamgr.clusterfile.options import (
     instead,
     listing,
 )
+from hamgr.clusterfile.pod_shape import why_misshapen
 from hamgr.clusterfile.values import (
     DNS_LABEL,
     Complaint,
@@ -186,7 +187,7 @@ def _parameter_problem(agent: AgentSpec, name: str, value: str, resources: Colle
         return f"there is no resource '{value}' in this file{instead(value, resources)}"
     if spec.type == "object" and not value.startswith(("{", "[")):
         return "a mapping belongs here, not text"
-    return ""
+    return why_misshapen(value) if (name, spec.type) == ("template", "object") else ""
 
 
 class GroupEntry(Section):

@@ -21,7 +21,7 @@ def spec_in(template: str) -> Mapping[str, Any]:
     except (ValueError, RecursionError):
         try:
             parsed = yaml.safe_load(template)
-        except (yaml.YAMLError, RecursionError):
+        except (yaml.YAMLError, ValueError, RecursionError):  # ValueError: what looks like a date, and is none
             return {}
     if not isinstance(parsed, dict):
         return {}
@@ -31,4 +31,10 @@ def spec_in(template: str) -> Mapping[str, Any]:
 
 def volumes_in(template: str) -> list[dict[str, Any]]:
     """The volumes of that spec."""
-    return [volume for volume in spec_in(template).get("volumes") or () if isinstance(volume, dict)]
+    return listed_in(spec_in(template), "volumes")
+
+
+def listed_in(spec: Mapping[str, Any], field: str) -> list[dict[str, Any]]:
+    """The mappings in a list of a pod spec, whatever else somebody has written there."""
+    listed = spec.get(field)
+    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []

@@ -11,7 +11,7 @@ from hamgr.cib.model import Cib, Primitive
 from hamgr.clusterfile.agents import Agents
 from hamgr.controller.disks.workloads import Source
 from hamgr.controller.placement.bars import Bars
-from hamgr.controller.templates import spec_in
+from hamgr.controller.templates import listed_in, spec_in
 from hamgr.controller.transition.disk_order import holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
@@ -63,8 +63,8 @@ def claims_written(primitive: Primitive, workloads: Mapping[Source, Obj]) -> tup
 
 def _mounted(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Iterator[tuple[str, bool]]:
     """The claims in the pods of a resource, and whether they are mounted to be read alone."""
-    for volume in pod_spec(primitive, workloads).get("volumes") or []:
-        source = volume.get("persistentVolumeClaim") if isinstance(volume, dict) else None
+    for volume in listed_in(pod_spec(primitive, workloads), "volumes"):
+        source = volume.get("persistentVolumeClaim")
         if isinstance(source, dict) and source.get("claimName"):
             yield str(source["claimName"]), bool(source.get("readOnly"))
 

@@ -11,16 +11,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import lru_cache
 from typing import Any
-
-import yaml
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.templates import listed_in, spec_in
 from hamgr.controller.tree import is_unique, primitives, tree, values_of
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler.engine import run
@@ -156,15 +154,8 @@ def _pod_sources(primitive: Primitive) -> dict[str, str]:
     return {name: params[name] for name in ("template", "template_from", "image") if params.get(name)}
 
 
-@lru_cache(maxsize=1024)
 def _written_tolerations(template: str) -> tuple[Any, ...]:
-    try:
-        parsed = yaml.safe_load(template) if template else None
-    except yaml.YAMLError:
-        return ()  # the agent will say what is wrong with it
-    spec = parsed.get("spec", parsed) if isinstance(parsed, dict) else None
-    written = spec.get("tolerations") if isinstance(spec, dict) else None
-    return tuple(written) if isinstance(written, list) else ()
+    return tuple(listed_in(spec_in(template), "tolerations"))
 
 
 def while_another_can(cib: Cib, rules: Sequence[NodeRule], now: datetime | int) -> tuple[NodeRule, ...]:

@@ -1,0 +1,55 @@
+"""Whether a pod template has lists and mappings where Kubernetes has them, as far as hamgr itself reads it.
+
+The API server judges the rest when the pod is made. But the leader reads these parts long before, also to fence a node,
+and a forgotten dash must not stop that.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Any, TypeAlias
+
+_Shape: TypeAlias = "dict[str, _Shape] | list[_Shape] | None"
+"""A mapping with some of its fields, a list with the shape of its entries, or None for one value."""
+
+_EXPRESSIONS: _Shape = [{"key": None, "operator": None, "values": [None]}]
+_SELECTOR: _Shape = {"nodeSelectorTerms": [{"matchExpressions": _EXPRESSIONS, "matchFields": _EXPRESSIONS}]}
+_CONTAINERS: _Shape = [
+    {"env": [{"valueFrom": {}}], "envFrom": [{}], "ports": [{}], "resources": {}, "volumeMounts": [{"name": None}]}
+]
+_SPEC: _Shape = {
+    "containers": _CONTAINERS,
+    "initContainers": _CONTAINERS,
+    "volumes": [{"name": None, "persistentVolumeClaim": {"claimName": None}, "projected": {"sources": [{}]}}],
+    "tolerations": [{"key": None, "operator": None, "value": None, "effect": None}],
+    "nodeSelector": {},
+    "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": _SELECTOR}},
+}
+_TEMPLATE: _Shape = {"metadata": {"labels": {}, "annotations": {}}, "spec": _SPEC}
+
+
+def why_misshapen(template: str) -> str:
+    """The first such mistake of a template in JSON, with or without `spec` around it; empty: there is none."""
+    try:
+        parsed = json.loads(template)
+    except (ValueError, RecursionError):
+        return "a mapping belongs here, not text"
+    is_spec = isinstance(parsed, dict) and "containers" in parsed
+    return next(_mistakes(parsed, _SPEC if is_spec else _TEMPLATE, ""), "")
+
+
+def _mistakes(value: Any, shape: _Shape, path: str) -> Iterator[str]:
+    if _kind(value) != _kind(shape):
+        dash = ": begin each entry with a dash" if isinstance(shape, list) and isinstance(value, dict) else ""
+        yield f"{path.lstrip('.') or 'it'} must be {_kind(shape)}, not {_kind(value)}{dash}"
+    elif isinstance(shape, list):
+        for index, entry in enumerate(value):
+            yield from _mistakes(entry, shape[0], f"{path}[{index}]")
+    elif shape is not None:
+        for name in (name for name in shape if value.get(name) is not None):
+            yield from _mistakes(value[name], shape[name], f"{path}.{name}")
+
+
+def _kind(value: object) -> str:
+    return "a mapping" if isinstance(value, dict) else "a list" if isinstance(value, list) else "a single value"
