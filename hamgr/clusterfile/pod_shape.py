@@ -34,7 +34,7 @@ def why_misshapen(template: str) -> str:
     try:
         parsed = json.loads(template)
     except (ValueError, RecursionError):
-        return "a mapping belongs here, not text"
+        return "a mapping belongs here, not text: leave out the quotes"
     is_spec = isinstance(parsed, dict) and "containers" in parsed
     return next(_mistakes(parsed, _SPEC if is_spec else _TEMPLATE, ""), "")
 

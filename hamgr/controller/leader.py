@@ -103,7 +103,7 @@ class Leader:
             *(parts, self._actions, self.waiting, self._refusals, self._standby_preference),
             fenced=lambda: [record.target.node for record in fences.running],
         )
-        self._start_rules = StartRules(parts, disks, self.waiting)
+        self._start_rules = StartRules(parts, disks, self.waiting, fences)
         self._scheduling = Scheduling(
             parts, fences, self._history_repair, self._start_rules, self._refusals, self._standby_preference
         )

@@ -316,6 +316,8 @@ class _VolumeFinder:
             name = str(volume.get("name"))
             kind = next((key for key in volume if key != "name"), "")
             source = volume.get(kind) or {}
+            if not isinstance(source, dict) or (kind == "persistentVolumeClaim" and "claimName" not in source):
+                continue  # a slip in a template, of which no API server has ever made a pod
             if kind == "persistentVolumeClaim":
                 self._add_claim_of(told, namespace, str(source["claimName"]), planned=planned)
             elif kind == "ephemeral":

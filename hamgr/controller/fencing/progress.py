@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import structlog
 
@@ -39,7 +39,6 @@ class FenceProgress:
         self._results = results
         self._in_flight = in_flight
         self._note_down = note_down
-        self._gone_early: dict[str, tuple[str, ...]] = {}  # by fence: what has left the node's records before its end
 
     def take(self, record: FenceRecord) -> None:
         """Take a fence's progress; a node that was fenced is down with nothing on it."""
@@ -49,7 +48,7 @@ class FenceProgress:
             return
         now = int(self._cluster.time().timestamp())
         there = running_on(self._cluster.cib(), record.target.node, now)
-        self._recorder.emit_fence(record, (*self._gone_early.pop(record.id, ()), *there))
+        self._recorder.emit_fence(record, (*self._gone_early(record), *there))
         if ended.outcome is Outcome.SUPERSEDED:
             return  # who waits for it waits for the fence that has taken its place
         run = self._transitions.run
@@ -62,6 +61,13 @@ class FenceProgress:
         if not waiting or not ended.succeeded:
             how = "succeeded" if ended.succeeded else "failed"
             self._transitions.reschedule(f"fencing of {ended.target} has {how}")
+
+    def _gone_early(self, record: FenceRecord) -> Iterator[str]:
+        """What the fence has taken from the node before its end, under whichever leader."""
+        if record.released:
+            for entry in self._cluster_state.state(record.target.node).resources:
+                if any(op.operation == "stop" and op.last_rc_change >= int(record.started_at) for op in entry.ops):
+                    yield entry.id
 
     def join(self, node: str) -> None:
         """Another transition waits for the fence of a node now, which may be under way and have released something."""
@@ -79,7 +85,6 @@ class FenceProgress:
         active = {e.id for s in cib.node_states if s.name == node for e in s.resources if history.is_active(e)}
         if gone := tuple(sorted(free & active)):
             self._results.stopped(node, gone, detached=True)
-            self._gone_early[record.id] = (*self._gone_early.get(record.id, ()), *gone)
         for fence in run.fences_of(node):
             run.graph.meet(fence, waiting_for_it(run.transition, free))
 
@@ -101,7 +106,7 @@ class FenceProgress:
                 continue
             log.info("fence_settled", fence=last.id, node=node)
             now = int(self._cluster.time().timestamp())
-            self._recorder.emit_fence(last, running_on(self._cluster.cib(), node, now))
+            self._recorder.emit_fence(last, (*self._gone_early(last), *running_on(self._cluster.cib(), node, now)))
             self._apply(Ended(node, node, None, Outcome.SUCCEEDED), detached=True)
 
     def _apply(self, ended: Ended, *, detached: bool) -> None:

@@ -30,8 +30,10 @@ CORDONED = "cordoned"
 TAINTED = "tainted"
 ABSENT = "absent"
 NO_KUBELET = "no-kubelet"
+BEING_FENCED = "being-fenced"
 _KEPT_OFF = (CORDONED, TAINTED, ABSENT)
-_SOFT = (*_KEPT_OFF, NO_KUBELET)
+_LAST_RESORT = (NO_KUBELET, BEING_FENCED)
+_SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 _KEEPS_OFF = ("NoSchedule", "NoExecute")
@@ -127,6 +129,16 @@ def node_rules(
     return tuple(sorted(found, key=lambda rule: rule.id))
 
 
+def fence_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
+    """A rule for each resource and each of these nodes, which are up and still being fenced. Nothing begins there, so
+    what was stopped elsewhere to go back would be down for as long as that takes."""
+    return tuple(
+        NodeRule(BEING_FENCED, top.id, node, f"node {node} is being fenced")
+        for node in sorted(nodes)
+        for top in cib.resources
+    )
+
+
 def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
     """A rule for each resource that has pods, and each of these nodes, whose kubelets do not work."""
     with_pods = tolerations_of(cib) if nodes else {}
@@ -160,12 +172,12 @@ def _written_tolerations(template: str) -> tuple[Any, ...]:
 
 def while_another_can(cib: Cib, rules: Sequence[NodeRule], now: datetime | int) -> tuple[NodeRule, ...]:
     """Of the rules those in force: a resource that could run nowhere else may use a cordoned node, and last of all
-    wait for a kubelet. Asks the scheduler.
+    wait for a kubelet, or for the end of a fence. Asks the scheduler.
 
     cib: without any of the rules.
     """
     left = _lifted(cib, rules, _KEPT_OFF, now)
-    return _lifted(cib, left, _SOFT, now) if any(rule.code == NO_KUBELET for rule in left) else left
+    return _lifted(cib, left, _SOFT, now) if any(rule.code in _LAST_RESORT for rule in left) else left
 
 
 def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: datetime | int) -> tuple[NodeRule, ...]:

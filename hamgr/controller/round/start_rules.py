@@ -7,18 +7,26 @@ from typing import Any
 
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
+from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import kubelet_rules, node_rules, tolerations_of, while_another_can
+from hamgr.controller.placement.node_constraints import (
+    fence_rules,
+    kubelet_rules,
+    node_rules,
+    tolerations_of,
+    while_another_can,
+)
 
 
 class StartRules:
-    """What waits, who would write to another's disk, cordons, taints and dead kubelets.
+    """What waits, who would write to another's disk, cordons, taints, dead kubelets and fences that go on.
 
     Used by the control thread alone.
     """
 
-    def __init__(self, parts: Parts, disks: Disks, waiting: Waiting) -> None:
+    def __init__(self, parts: Parts, disks: Disks, waiting: Waiting, fences: Fences) -> None:
+        self._fences = fences
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -50,6 +58,8 @@ class StartRules:
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
         kept_off += kubelet_rules(cib, self._without_kubelet())
+        fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
+        kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
         rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
         self._cluster_state.set_rules(while_another_can(cib, rules, int(self._now())))
 

@@ -227,7 +227,7 @@ def _fence(fence: FenceSeen, faults: Sequence[Fault]) -> Iterator[Finding]:
     for token in record.tokens:
         if token not in fence.tokens:
             yield Finding(FENCE_WITHOUT_TOKEN, f"{name}: nobody ever led with token {token}")
-    for proof in record.proofs:
+    for proof in (*record.released, *record.proofs):
         if proof.token not in record.tokens:
             yield Finding(FENCE_WITHOUT_TOKEN, f"{name}: the proof {proof.kind} was seen under token {proof.token}")
     if record.outcome is Outcome.SUCCEEDED and not record.proofs:
@@ -244,7 +244,7 @@ def _fence(fence: FenceSeen, faults: Sequence[Fault]) -> Iterator[Finding]:
 def _proofs(record: FenceRecord, storage: Sequence[Plugging]) -> Iterator[Finding]:
     """A proof about a disk is true when the storage says so, too: at that moment the node did not have it."""
     handles = {volume.pv: volume.handle for volume in record.volumes}
-    for proof in record.proofs:
+    for proof in (*record.released, *record.proofs):
         if proof.kind not in _OF_DISKS:
             continue
         before = [each for each in storage if each.handle == handles.get(proof.subject) and each.at <= proof.at]

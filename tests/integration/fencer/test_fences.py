@@ -635,3 +635,9 @@ def test_a_detach_is_noticed_when_a_watch_tells_of_it_and_not_at_the_next_look(
         wait_until(lambda: records.saved[record.id].outcome is Outcome.SUCCEEDED)
     finally:
         cache.stop()
+
+
+@pytest.mark.parametrize("source", [{"persistentVolumeClaim": {"claimname": "x"}}, {"nfs": "server:/x"}])
+def test_a_template_of_which_no_pod_can_be_made_holds_up_no_fence(fence: RunFence, source: dict[str, Any]) -> None:
+    pattern = Pattern("default", "odd-n1", json.dumps([{"name": "data", **source}]), "")
+    assert fence("volume", target=replace(N1, patterns=(pattern,))).outcome is Outcome.SUCCEEDED

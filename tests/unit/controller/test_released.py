@@ -154,7 +154,25 @@ def test_a_level_that_proves_the_node_off_is_waited_for_as_a_whole(levels: str, 
 
 def test_the_end_of_the_fence_names_what_has_gone_ahead_as_well(monkeypatch: pytest.MonkeyPatch) -> None:
     world, record = crashed()
+    record = release(world, replace(record, started_at=world.time), "a")
+    world.advance()
+    world.lead()
     told: dict[str, Any] = {}
     monkeypatch.setattr(world.parts.recorder, "emit", lambda code, _text, **data: told.update({code: data}))
-    world.fenced(release(world, record, "a"))
+    world.fenced(record)
     assert told["fence"]["resources"] == ["a", "a-disk", "b", "b-disk", "other"]
+
+
+@pytest.mark.parametrize("rounds", [1, 10])
+def test_nothing_goes_back_to_a_node_that_returns_while_it_is_being_fenced(rounds: int) -> None:
+    """It would be stopped where it runs, and not started there before the fence has ended."""
+    world, record = crashed(f"{FILE}  - location: {{resource: g-a, node: n2, score: 10000}}\n")
+    release(world, record, "a")
+    for number in range(30):
+        if number == rounds:
+            world.join("n2")
+        world.advance()
+        assert world.ops("stop", "a-disk") == []
+        for op in list(world.executor.in_flight):
+            world.end(op)
+    assert world.where("a") in (["n1"], ["n3"])
