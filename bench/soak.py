@@ -5,7 +5,8 @@
 Each database is a key-value application that syncs each write to a disk of its own, and has a client that writes to it
 once a second and remembers what it was told to be safe. The first node is never switched off, so that its hamgrd grows
 old: its memory and open files are what must not grow, nor the keys in etcd. The databases prefer the other two, and go
-back there after each fault. Everything is in build/soak.json.
+back there after each fault. etcd is compacted to the last five faults: its own retention of an hour would hide whether
+its file comes to rest. Everything is in build/soak.json.
 """
 
 from __future__ import annotations
@@ -40,6 +41,7 @@ RESULTS = Path("build/soak.json")
 _FAULT_S = 15.0  # for which a fault lasts
 _PACE_S = 1.0
 _WHOLE_S = 180.0
+_FAULTS_KEPT = 5  # in etcd's history
 
 
 class ReturningStage(Stage):
@@ -100,6 +102,7 @@ class Soak:
     stage: Stage
     chance: random.Random
     samples: list[Sample] = field(default_factory=list)
+    revisions: list[int] = field(default_factory=list)  # etcd's, before each fault
 
     @property
     def quiet(self) -> str:
@@ -133,6 +136,7 @@ class Soak:
     def minute(self, began: float, every_s: float) -> Sample:
         """A fault, its end, and a look at everything."""
         started = time.monotonic()
+        self._compact()
         name, undo = self.fault()
         time.sleep(_FAULT_S)
         undo()
@@ -140,6 +144,13 @@ class Soak:
             time.sleep(0.5)
         time.sleep(max(started + every_s - time.monotonic(), 0))
         return self._sample(round(time.monotonic() - began, 1), name, whole=whole)
+
+    def _compact(self) -> None:
+        store = self.stage.store
+        self.revisions.append(store.read("leader").revision)
+        if len(self.revisions) > _FAULTS_KEPT:
+            with suppress(StoreError):  # it has done so itself
+                store.connection.call(lambda client: client.compact(self.revisions[-_FAULTS_KEPT - 1]))
 
     def is_whole(self) -> bool:
         """Whether all databases run, each with a standby."""
