@@ -10,6 +10,8 @@ import json
 from collections.abc import Iterator
 from typing import Any, TypeAlias
 
+import yaml
+
 _Shape: TypeAlias = "dict[str, _Shape] | list[_Shape] | None"
 """A mapping with some of its fields, a list with the shape of its entries, or None for one value."""
 
@@ -30,11 +32,17 @@ _TEMPLATE: _Shape = {"metadata": {"labels": {}, "annotations": {}}, "spec": _SPE
 
 
 def why_misshapen(template: str) -> str:
-    """The first such mistake of a template in JSON, with or without `spec` around it; empty: there is none."""
+    """The first such mistake of a template in JSON or YAML, with or without `spec` around it; empty: there is none.
+
+    Text that cannot be read is left to the agent: nobody else reads anything of it.
+    """
     try:
         parsed = json.loads(template)
     except (ValueError, RecursionError):
-        return "a mapping belongs here, not text: leave out the quotes"
+        try:
+            parsed = yaml.safe_load(template)
+        except (yaml.YAMLError, ValueError, RecursionError):
+            return ""
     is_spec = isinstance(parsed, dict) and "containers" in parsed
     return next(_mistakes(parsed, _SPEC if is_spec else _TEMPLATE, ""), "")
 

@@ -7,7 +7,6 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -376,6 +375,7 @@ class _FencerFactory:
         gate: Gate,
     ) -> Fencer:
         sight = self._sight
+        cache = None if sight is None else sight.cache
         return Fencer(
             FencerDeps(
                 kube=no_kube() if sight is None else sight.kube.behind(gate),
@@ -387,12 +387,10 @@ class _FencerFactory:
                 on_change=on_change,
                 lost_for_s=lambda node: None if self._may_be_member(node) else lost_for_s(node),
                 promise_stands=self._promise_stands,
-                last_seen=lambda name, namespace: sight.cache.final_state(POD, name, namespace) if sight else None,
+                last_seen=lambda name, namespace: cache.final_state(POD, name, namespace) if cache else None,
                 unmounted=self._unmounted,
                 kubelet_lives=kubelet_lives,
-                until_detached=partial(sight.cache.until_one_goes, VOLUME_ATTACHMENT)
-                if sight
-                else lambda _: time.sleep,
+                until_detached=lambda names: cache.until_one_goes(VOLUME_ATTACHMENT, names) if cache else time.sleep,
                 confirmed=records.confirmed,
                 programs=fence_programs(self._settings),
                 clock=time.monotonic,

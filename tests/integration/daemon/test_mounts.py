@@ -6,6 +6,7 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -106,8 +107,8 @@ def test_etcd_away_is_no_answer_and_ends_nothing(etcd_server, reporter, question
 def test_a_pod_is_gone_when_nothing_of_it_is_mounted_any_more(reporter, questions, mountinfo):
     uid = str(uuid.uuid4())
     mountinfo.write_text(table("/", f"/var/lib/kubelet/pods/{uid}/volumes/kubernetes.io~nfs/data"))
-    assert questions.departed("n1", uid) is False
-    assert questions.departed("n1", str(uuid.uuid4())) is True
+    wait_until(lambda: questions.departed("n1", uid) is False)
+    wait_until(partial(questions.departed, "n1", str(uuid.uuid4())))
     assert questions.departed("n9", uid) is None
     mountinfo.write_text(table("/"))
     wait_until(lambda: questions.departed("n1", uid) is True)

@@ -140,7 +140,7 @@ def test_without_both_image_and_claim_nothing_is_mounted(params: str) -> None:
     assert (pattern.namespace, json.loads(pattern.volumes)) == ("default", [])
 
 
-@pytest.mark.parametrize("template", ["{", "{spec: text}", "{volumes: [{name: a, nfs: {}}]}"])
+@pytest.mark.parametrize("template", ["{", "{a: 2024-13-45}", "{volumes: [{name: a, nfs: {}}]}"])
 def test_a_template_that_makes_no_pod_has_no_volumes(template: str) -> None:
     text = f"cluster: t\nnodes: [n1]\nresources: [{{id: a, agent: pod, params: {{template: {json.dumps(template)}}}}}]"
     assert [json.loads(pattern.volumes) for pattern in patterns(cluster_file(text).to_cib(), "n1", 0)] == [[]]
@@ -149,8 +149,8 @@ def test_a_template_that_makes_no_pod_has_no_volumes(template: str) -> None:
 @pytest.mark.parametrize(
     "template",
     [
-        "{containers: [], volumes: [{name: a, nfs: {}}, text]}",
-        "{metadata: {}, spec: {containers: [], volumes: [{name: a, nfs: {}}, text]}}",
+        "{containers: [], volumes: [{name: a, nfs: {}}]}",
+        "{metadata: {}, spec: {containers: [], volumes: [{name: a, nfs: {}}]}}",
     ],
 )
 def test_a_templates_volumes_are_found_in_a_workloads_form_and_in_a_bare_spec(template: str) -> None:

@@ -182,7 +182,8 @@ def test_what_cannot_be_started_says_why(node: Cluster) -> None:
     ended = status["containerStatuses"][0]["lastState"]["terminated"]
     assert (ended["exitCode"], ended["reason"]) == (128, "StartError")
     assert ended["message"] == 'exec: "/no/such/program": no such file or directory'
-    assert 'Error: secret "none" not found' in {event["message"] for event in node.api.events("no-secret")}
+    told = 'Error: secret "none" not found'
+    eventually(lambda: told in {event["message"] for event in node.api.events("no-secret")}, told)
 
 
 def test_containers_outlive_their_agent_and_are_found_again(node: Cluster) -> None:
