@@ -202,6 +202,8 @@ def test_a_row_tells_what_each_level_of_a_fence_failed_of() -> None:
         (OnRecord("n1", "member"), [START_TOO_SOON]),
         (OnRecord("n1", "lost", "start", 0), [START_TOO_SOON]),
         (OnRecord("n1", "lost", "stop", 0), [START_TOO_SOON]),
+        (OnRecord("n1", "lost", "stop", 0, released=True), []),
+        (OnRecord("n1", "lost", "start", 0, released=True), [START_TOO_SOON]),
     ],
     ids=lambda value: f"{value.standing} {value.task} {value.rc}" if isinstance(value, OnRecord) else "",
 )

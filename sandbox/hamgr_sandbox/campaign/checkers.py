@@ -100,12 +100,16 @@ class Written:
 
 @dataclass(frozen=True, slots=True)
 class OnRecord:
-    """What a leader held a node for, and its last operation on a resource there but for watching it; empty: none."""
+    """What a leader held a node for, and its last operation on a resource there but for watching it; empty: none.
+
+    released: a fence of the node was under way, with a proof in etcd for each disk that a pod there used.
+    """
 
     node: str
     standing: str
     task: str = ""
     rc: int = 0
+    released: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -317,4 +321,4 @@ def _may_write(other: OnRecord) -> bool:
 def _proved_absent(other: OnRecord) -> bool:
     if other.standing in _NOTHING_RUNS:
         return True
-    return other.standing != _LOST and (other.task, other.rc) in _ABSENT
+    return (other.standing != _LOST or other.released) and (other.task, other.rc) in _ABSENT

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from hamgr.api.events import Event
 from hamgr.cib.history import history_from_json
+from hamgr.fencer.history import FENCES
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.store.leadership import LEADER, WRITES
@@ -120,7 +122,10 @@ class EvidenceCollector:
         """What was on record of a resource on all nodes but one."""
         states, histories = self._on_record(revision)
         others = [each for each in states if each != node]
-        return tuple(on_record(other, states[other], histories.get((other, resource))) for other in others)
+        found = (on_record(other, states[other], histories.get((other, resource))) for other in others)
+        fences = (read_record(kept.value) for kept in self._harness.past.read(FENCES, revision))
+        released = {record.target.node for record in fences if has_released_all(record)}
+        return tuple(replace(each, released=each.node in released) for each in found)
 
     def _beside(self, revision: int, instance: str) -> tuple[OnRecord, ...]:
         """What was on record of a set's other instances, wherever they were."""
@@ -216,3 +221,10 @@ def on_record(node: str, state: Mapping[str, Any], history: Mapping[str, Any] | 
 
 def _seconds(at: str) -> float:
     return datetime.fromisoformat(at).timestamp()
+
+
+def has_released_all(record: FenceRecord) -> bool:
+    """Whether a fence that goes on has a proof for each disk that a pod on its node used."""
+    proved = {proof.subject for proof in record.released}
+    used = {volume.pv for volume in record.volumes if volume.users}
+    return record.outcome is Outcome.PENDING and bool(proved) and used <= proved
