@@ -106,7 +106,8 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
             continue
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
-        if another or (not busy and at - last > _REST_S):
+        struck = not busy and _is_fault(event) and stories and _was_planned_and_is_over(stories[-1])
+        if another or struck or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
         busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
@@ -115,6 +116,20 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         if fence.started_at and (story := _story_at(stories, seconds(fence.started_at))):
             story.fences.append(fence)
     return stories
+
+
+def _is_fault(event: Event) -> bool:
+    """Whether a node was lost, or a monitor has found something wrong."""
+    by_monitor = event.code == "operation" and event.data.get("task") == "monitor"
+    return (event.code == "node" or by_monitor) and event.level != "info"
+
+
+def _was_planned_and_is_over(story: _Story) -> bool:
+    """Whether all that it has interrupted was meant to be, and serves again or is not to: a fault is another story."""
+    if story.lost or story.failures or any(story.of("fence")):
+        return False
+    outages = list(_outages(story))
+    return bool(outages) and all(outage.until or outage.meant for outage in outages)
 
 
 def _story_at(stories: Sequence[_Story], at: float) -> _Story | None:

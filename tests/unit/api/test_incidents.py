@@ -228,3 +228,19 @@ def test_the_page_stands_alone_and_lets_no_text_become_markup():
     assert "&lt;script&gt;" in html
     assert "http" not in html
     assert 'class="noticing" style="width:81.13%"' in html
+
+
+def test_a_crash_right_after_planned_work_is_an_incident_of_its_own():
+    """Else the seconds in which the database served would count as an outage."""
+    log = Log()
+    log.decide(-3, "root asked for move", "move", "n2", "n1")
+    for at_s, (name, agent) in zip((-2.9, -2.8, -2.7), reversed(PARTS), strict=True):
+        log.start(at_s, name, agent, "n2", task="stop")
+    for at_s, (name, agent) in zip((-2, -1.5, -1), PARTS, strict=True):
+        log.start(at_s, name, agent, "n1")
+    log.ended(-0.9)
+    events = [event for _, event in (*log.events, *a_crash().events[2:])]
+    move, crash = incidents(enumerate(events), [fence(11.02)])
+    assert (move.ordered, [outage.took_s for outage in move.outages]) == (True, [2.0])
+    assert (crash.cause, [outage.took_s for outage in crash.outages]) == ("node n1 fell silent", [13.25])
+    assert crash.data_certain
