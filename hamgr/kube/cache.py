@@ -54,6 +54,7 @@ _WINDOW_S = 30
 _RELIST_S = 300.0
 _LONGEST_BACKOFF_S = 2.0
 _WAIT_SLICE_S = 0.25
+_SPREAD_S = 0.002  # by which one who waits looks later, for each other one who does
 _BREAK_S = 5.0
 _LAST_SEEN = 1000  # deleted objects remembered a kind
 _VANISHED = "VANISHED"  # deleted while we did not look: what is known of it is older than its end
@@ -100,6 +101,7 @@ class Cache:
         self.sparing = False
         """Nothing is decided by the cache for now: a server that answers is probed half as often."""
         self._changed = threading.Condition()
+        self._waiting = 0  # threads in `wait_for`
         self._stopping = threading.Event()
         self._listeners: list[OnChange] = [on_change] if on_change else []
         self._reflectors = {
@@ -218,14 +220,20 @@ class Cache:
         ``look`` runs with the cache locked: it must be quick and must not call Kubernetes.
         """
         deadline = self._clock() + timeout_s
-        with self._changed:
-            while True:
+        while True:
+            with self._changed:
                 if (seen := look()) is not None:
                     return seen
                 left = deadline - self._clock()
                 if left <= 0 or cancelled() or self._stopping.is_set():
                     return None
+                others = self._waiting
+                self._waiting += 1
                 self._changed.wait(min(left, _WAIT_SLICE_S))
+            if others:  # thirty starts that each look at each change of thirty others keep the watches from running
+                time.sleep(max(0.0, min(others * _SPREAD_S, _WAIT_SLICE_S, deadline - self._clock())))
+            with self._changed:
+                self._waiting -= 1
 
     def until_one_goes(self, kind: Kind, names: Iterable[str]) -> Callable[[float], object]:
         """A pause of so many seconds that ends early when one of those objects that are known now is gone."""
