@@ -9,8 +9,6 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
-import yaml
-
 from hamgr.cib.instances import base_of, number_of
 from hamgr.kube.objects import (
     ANNOTATION_PARKED,
@@ -30,6 +28,7 @@ from hamgr.kube.objects import (
     pod_name,
 )
 from hamgr.kube.pods import SCHEDULER
+from hamgr.kube.template_text import load_template
 from hamgr.kube.volumes import before_scaling, claims_of_set, pod_of_set
 
 ANNOTATION_TEMPLATE = "hamgr.io/template"
@@ -71,21 +70,13 @@ class TemplateNotThere(TemplateError):
 def parse_template(text: str) -> Obj:
     """A pod template given as text, YAML or JSON: ``{metadata, spec}``, or a bare pod spec. Raises TemplateError."""
     try:
-        parsed = _loaded(text)
-    except (yaml.YAMLError, ValueError) as error:
+        parsed = load_template(text)
+    except ValueError as error:
         raise TemplateError(f"the template is not valid YAML: {' '.join(str(error).split())}") from error
     if not isinstance(parsed, dict):
         raise TemplateError("the template is not a mapping")
     template = {"spec": parsed} if "containers" in parsed else parsed
     return _checked(template, "the template")
-
-
-def _loaded(text: str) -> Any:
-    """Of the cluster file it comes as JSON, for which YAML's parser takes milliseconds, in each step of each start."""
-    try:
-        return json.loads(text)
-    except ValueError:
-        return yaml.safe_load(text)
 
 
 @lru_cache(maxsize=1024)

@@ -6,11 +6,10 @@ and a forgotten dash must not stop that.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from typing import Any, TypeAlias
 
-import yaml
+from hamgr.kube.template_text import load_template
 
 _Shape: TypeAlias = "dict[str, _Shape] | list[_Shape] | None"
 """A mapping with some of its fields, a list with the shape of its entries, or None for one value."""
@@ -37,12 +36,9 @@ def why_misshapen(template: str) -> str:
     Text that cannot be read is left to the agent: nobody else reads anything of it.
     """
     try:
-        parsed = json.loads(template)
-    except (ValueError, RecursionError):
-        try:
-            parsed = yaml.safe_load(template)
-        except (yaml.YAMLError, ValueError, RecursionError):
-            return ""
+        parsed = load_template(template)
+    except ValueError:
+        return ""
     is_spec = isinstance(parsed, dict) and "containers" in parsed
     return next(_mistakes(parsed, _SPEC if is_spec else _TEMPLATE, ""), "")
 

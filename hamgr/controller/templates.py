@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-import yaml
+from hamgr.kube.template_text import load_template
 
 
 @lru_cache(maxsize=1024)
@@ -17,12 +16,9 @@ def spec_in(template: str) -> Mapping[str, Any]:
     Empty of one that nobody can read, of which no pod was ever made.
     """
     try:
-        parsed = json.loads(template) if template else {}
-    except (ValueError, RecursionError):
-        try:
-            parsed = yaml.safe_load(template)
-        except (yaml.YAMLError, ValueError, RecursionError):  # ValueError: what looks like a date, and is none
-            return {}
+        parsed = load_template(template)
+    except ValueError:
+        return {}
     if not isinstance(parsed, dict):
         return {}
     spec = parsed if "containers" in parsed else parsed.get("spec")

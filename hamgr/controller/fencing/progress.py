@@ -46,9 +46,7 @@ class FenceProgress:
         if ended is None:
             self._let_go_on(record)
             return
-        now = int(self._cluster.time().timestamp())
-        there = running_on(self._cluster.cib(), record.target.node, now)
-        self._recorder.emit_fence(record, (*self._gone_early(record), *there))
+        self._tell_end(record)
         if ended.outcome is Outcome.SUPERSEDED:
             return  # who waits for it waits for the fence that has taken its place
         run = self._transitions.run
@@ -61,6 +59,10 @@ class FenceProgress:
         if not waiting or not ended.succeeded:
             how = "succeeded" if ended.succeeded else "failed"
             self._transitions.reschedule(f"fencing of {ended.target} has {how}")
+
+    def _tell_end(self, record: FenceRecord) -> None:
+        there = running_on(self._cluster.cib(), record.target.node, int(self._cluster.time().timestamp()))
+        self._recorder.emit_fence(record, (*self._gone_early(record), *there))
 
     def _gone_early(self, record: FenceRecord) -> Iterator[str]:
         """What the fence has taken from the node before its end, under whichever leader."""
@@ -105,8 +107,7 @@ class FenceProgress:
                 self._cluster_state.settle_fence(node, last.id)
                 continue
             log.info("fence_settled", fence=last.id, node=node)
-            now = int(self._cluster.time().timestamp())
-            self._recorder.emit_fence(last, (*self._gone_early(last), *running_on(self._cluster.cib(), node, now)))
+            self._tell_end(last)
             self._apply(Ended(node, node, None, Outcome.SUCCEEDED), detached=True)
 
     def _apply(self, ended: Ended, *, detached: bool) -> None:
