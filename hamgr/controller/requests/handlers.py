@@ -167,7 +167,7 @@ class RequestHandlers:
             order = api.read_request(request.kind, request.version, request.body)
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
-        if self._cluster.configuration is None:
+        if self._cluster.configuration is None and not isinstance(order, api.CheckDisks):
             raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         answer = self._handlers[type(order)](order, request.by)

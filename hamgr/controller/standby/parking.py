@@ -32,6 +32,7 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.tree import values_of
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import UnknownAgent
@@ -115,6 +116,10 @@ def to_stay(wanted: str, warm: Sequence[str], warming: Sequence[str], *, able: b
     return {*others[:1], *([wanted] if able else [])}
 
 
+def _serves(pod: Mapping[str, Any]) -> bool:
+    return judge_pod(pod).state is PodState.READY
+
+
 def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
     """What stands behind each claim of a pod; None: it is not known, or no CSI volume."""
     for claim in claims_of(pod):
@@ -146,7 +151,7 @@ class Parking:
         self._looked_by: object = None  # the cluster file, operators' orders, and which nodes there were
         self._left: deque[Primitive] = deque()  # still to be looked after this time
         self._down_at: dict[str, float] = {}  # node: when it was last seen to be down, in monotonic seconds
-        self._doubled: set[str] = set()  # resources whose standby stays until a better one is warm
+        self._unsettled: set[str] = set()  # resources whose standby gives way to a better one, or to a new one
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = -inf
@@ -186,7 +191,10 @@ class Parking:
         if run is None or run.number == self._cleared or self._cache is None:
             return
         self._cleared = run.number
-        stay, moved, active = run.planned, run.resources_to_move(), self._active()
+        # After a cleanup nothing is on record of what serves, until its probe has answered.
+        probed = {action.resource for action in run.transition.actions if is_probe(action)}
+        serving = {instance_of(pod) for pod in self._cache.list(POD, labels=self._labels) if _serves(pod)}
+        stay, moved, active = run.planned, run.resources_to_move(), self._active() | (probed & serving)
         for pod in self._parked():
             resource = instance_of(pod)
             if name_of(pod) not in stay and (resource in moved or resource not in active):
@@ -214,7 +222,7 @@ class Parking:
         left = tuple((seen.host(node).leftovers, seen.has_looked(node)) for node in sorted(nodes))
         orders = (self._cluster.configuration, self._cluster_state.overrides, tuple(sorted(nodes.items())))
         situation = (self._transitions.changes, self._transitions.idle, self._under_way_since, left)
-        is_due = situation != self._looked_when or began - self._looked_at >= (_SOON_S if self._doubled else _AGAIN_S)
+        is_due = situation != self._looked_when or began - self._looked_at >= (_SOON_S if self._unsettled else _AGAIN_S)
         # Lesser news wait until all were looked after: they may come faster than the scheduler answers.
         if orders != self._looked_by or (is_due and not self._left):
             self._looked_by, self._looked_when, self._looked_at = orders, situation, began
@@ -242,7 +250,7 @@ class Parking:
                 del self._successors[node, ruled]
 
     def _forget_others(self, looked_after: Collection[str]) -> None:
-        self._doubled.intersection_update(looked_after)
+        self._unsettled.intersection_update(looked_after)
         self._wanted = {resource: node for resource, node in self._wanted.items() if resource in looked_after}
         for pod in self._parked():
             if instance_of(pod) not in looked_after:
@@ -280,7 +288,7 @@ class Parking:
     def _look_after(self, primitive: Primitive, cache: Cache) -> bool:
         """False: not yet; the scheduler is being asked."""
         pods = self._pods(primitive.id, cache)
-        active = [node_of(pod) for pod in pods if judge_pod(pod).state is PodState.READY]
+        active = [node_of(pod) for pod in pods if _serves(pod)]
         if len(active) != 1 or any(record.target.node == active[0] for record in self._fences.running):
             return True
         wanted = None
@@ -306,7 +314,8 @@ class Parking:
         warming = [node for node in sorted(staying.difference(warm)) if self._may_warm(node)]
         able = wanted is not None and self._could_mount(wanted.node, pods, cache)
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
-        (self._doubled.add if len(stay) > 1 else self._doubled.discard)(primitive.id)
+        is_unsettled = len(stay) > 1 or bool((stay & parked) - staying)
+        (self._unsettled.add if is_unsettled else self._unsettled.discard)(primitive.id)
         for node in parked - stay:
             self._order("unpark", node, primitive.id, primitive.agent, values_of(primitive))
         if wanted is None or not able:

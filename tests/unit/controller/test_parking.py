@@ -366,6 +366,26 @@ def test_what_is_stopped_leaves_no_parked_pod_behind() -> None:
     assert stop.meta["parked_may_stay"] == ""  # what the stop itself waits for
 
 
+@pytest.mark.parametrize(("pods", "sent_away"), [(Pods(n1=False, n2=True), []), (Pods(n2=True), ["n2"])])
+def test_a_cleanup_leaves_what_serves_its_standby(pods: Pods, sent_away: list[str]) -> None:
+    world = at_rest("n3")
+    world.cluster_state.update("n1", lambda state: replace(state, resources=()))
+    world.transitions.reschedule("cleaned up")
+    world.until(lambda: bool(world.ops("monitor", "db")))
+    parking_of(world, pods).clear_the_way()
+    assert [op.node for op in world.ops("unpark")] == sent_away
+
+
+def test_a_standby_is_made_as_soon_as_the_one_before_it_has_left_its_place() -> None:
+    world, pods = at_rest("n3"), Pods(n1=False, n2=True)
+    pods.terminating.add("n2")
+    parking = parking_of(world, pods)
+    assert orders(world, pods, parking) == []
+    del pods.nodes["n2"]
+    world.time += 1.0
+    assert orders(world, pods, parking) == [("park", "n2")]
+
+
 def test_the_parked_pod_may_stay_where_the_resource_moves_to() -> None:
     world = at_rest("n3")
     world.cluster_state.set_overrides(world.cluster_state.overrides.ban("db", "n1", "", None))

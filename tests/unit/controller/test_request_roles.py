@@ -43,8 +43,11 @@ def test_a_lost_node_is_fenced_though_what_stands_for_fencing_is_stopped() -> No
     assert [record.target.node for record in world.fencer.running.values()] == ["n1"]
 
 
-def test_a_file_to_look_at_is_read_beside_the_control_loop() -> None:
+@pytest.mark.parametrize("is_first", [False, True])
+def test_a_file_to_look_at_is_read_beside_the_control_loop(is_first: bool) -> None:
     world = World()
+    if is_first:
+        world.parts.cluster.configuration = None
     handlers = RequestHandlers(world.parts, world.leader, SimpleNamespace(), None)  # type: ignore[arg-type]
     answer = handlers.carry_out(Request("1", "check-disks", {"text": "no: file"}, "root@n2", 0.0))
     assert isinstance(answer, Inquiry)
