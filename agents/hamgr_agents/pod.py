@@ -61,6 +61,7 @@ from hamgr.kube.pods import (
     is_over,
     is_parked,
     is_rejected,
+    is_stopped,
     is_unbound,
     judge_pod,
     node_of,
@@ -96,6 +97,7 @@ _CONNECT_S = 1.0
 _ROOM_WITHIN_S = 10.0
 _ROOM_S = 0.2  # between two looks at a standby that is on its way out
 _ASK_AGAIN_S = 0.2  # an application that is starting
+_ASK_NODE_S = 0.25  # what is left of a pod without an object: the answer causes no event here
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
 _KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
@@ -284,7 +286,9 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, f"a pod {name} exists that is not this resource's: delete it first")
         judged = judge_pod(pod)
         if judged.state is PodState.TERMINATING:
-            return f"an earlier pod {name} is still being stopped"
+            why = f"an earlier pod {name} is still being stopped"
+            hopeless = "" if begun.last_resort else no_kubelet(ctx)
+            return ActionResult(Ocf.ERR_GENERIC, f"{why}, and {hopeless}") if hopeless else why
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
             # Without more room another one would fare no better here.
             return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
@@ -351,7 +355,7 @@ class PodAgent(Agent):
         """
         for pod in pods:
             judged = judge_pod(pod)
-            if is_unbound(pod) or node_of(pod) == ctx.node or judged.state is PodState.ENDED or is_over(pod):
+            if is_unbound(pod) or node_of(pod) == ctx.node or judged.state is PodState.ENDED or is_stopped(pod):
                 continue  # of what is not bound its name takes care: it is nowhere
             if is_parked(pod):
                 if not is_terminating(pod):
@@ -377,12 +381,12 @@ class PodAgent(Agent):
         bind(via.kube, created, ctx.node)
         return created
 
-    def _create(self, ctx: ActionContext, wanted: Obj, begun: _Begun, leftover: Obj | None) -> ActionResult | str:
+    def _create(self, ctx: ActionContext, wanted: Obj, begun: _Begun, leftover: Obj | None) -> ActionResult | Due | str:
         name = name_of(wanted)
         if missing := self._missing(ctx, wanted) or self._unbound(ctx, wanted):
             return waiting(f"pod {name} cannot start: {missing}")
         if held := why_not_departed(ctx, wanted, uid_of(leftover) if leftover else ""):
-            return f"an earlier pod {name} may still run: {held}"
+            return Due(f"an earlier pod {name} may still run: {held}", _ASK_NODE_S)
         if begun.full:
             return waiting(f"pod {name} cannot start: {begun.full}")
         with _TURNS.of(self._contested(ctx, wanted)[0]):
@@ -584,13 +588,14 @@ class PodAgent(Agent):
                 return ctx.clock() - began >= _HUNG_S
             return min(ctx.clock() - killed_at.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= _KILLED_S
 
-        def step() -> ActionResult | str:
+        def step() -> ActionResult | Due | str:
             pod = find(access(ctx).kube, name, ctx.text("namespace"))
             if rival := in_the_way():
                 return rival
             if pod is not None and _was_started_by(ctx, pod):
-                if is_over(pod):
-                    return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object")
+                if is_stopped(pod):
+                    kept = pod["metadata"].get("finalizers")
+                    return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object" if kept else "")
                 if hopeless := self._why_no_end(ctx, pod, hangs(uid_of(pod))):
                     return ActionResult(Ocf.ERR_GENERIC, f"pod {name} cannot be stopped: {hopeless}")
                 grace_s = self.grace_s(ctx, pod)
@@ -600,7 +605,7 @@ class PodAgent(Agent):
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
-                return f"pod {name} was {_UNCONFIRMED}: {held}"
+                return Due(f"pod {name} was {_UNCONFIRMED}: {held}", _ASK_NODE_S)
             return ActionResult(Ocf.OK)
 
         self._patience.forget(ctx)

@@ -34,6 +34,7 @@ from hamgr.store.watch import Watch
 
 ASK_TTL_S = 60
 FIRST_ANSWER_S = 0.25
+UNMOUNT_S = 0.5  # for which a first "still mounted" is not the last word: a kubelet unmounts in two rounds of 0.1 s
 _POLL_S = 0.01
 _LOOK_FOR_PROCESSES_S = 0.5  # it takes a look at each process of the machine
 _ALWAYS_BY = ("cgroup", "environment")
@@ -98,11 +99,9 @@ class MountQuestions:
             return None
         try:
             question, fresh = self._question(node, subject)
-            deadline = self._clock() + (FIRST_ANSWER_S if fresh else 0.0)
-            while True:
+            asked_at, held = self._clock(), self._answer(question)
+            while fresh and held is not False and self._clock() - asked_at < (UNMOUNT_S if held else FIRST_ANSWER_S):
                 held = self._answer(question)
-                if held is not None or self._clock() >= deadline:
-                    break
         except StoreError as error:
             log.info("mount_question_unanswered", node=node, subject=str(subject), error=str(error))
             return None

@@ -196,11 +196,11 @@ def _unpark(seen: Seen) -> Step | None:
 def _stop(record: FenceRecord, seen: Seen) -> Step:
     if not record.pods:
         return Fail(reason("no-pod", node=record.target.node))
-    running = tuple(pod for pod in record.pods if _pod(seen, pod).present)
-    to_stop = tuple(pod for pod in running if not _pod(seen, pod).terminating)
+    present = tuple(pod for pod in record.pods if _pod(seen, pod).present)
+    to_stop = tuple(pod for pod in present if not _pod(seen, pod).terminating)
     if to_stop:
         return Act(Effect.STOP_POD, pods=to_stop)
-    if running:
+    if running := [pod for pod in present if not _pod(seen, pod).ended]:
         return Wait(reason("waiting-pod-gone", pod=str(running[0]), why=""))
     for pod in record.pods:
         if not _pod(seen, pod).ended:

@@ -173,7 +173,7 @@ class Run:
             last = self._around.last_seen(pod.name, pod.namespace)
             if last is None or last["metadata"].get("uid") != pod.uid:
                 last = self._last_pods.get(pod.uid)
-            if not seen[pod.uid].present and last is not None and ended_cleanly(last):
+            if pod.uid in raw or (not seen[pod.uid].present and last is not None and ended_cleanly(last)):
                 seen[pod.uid] = replace(seen[pod.uid], ended=True)
         return seen
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from datetime import datetime
 from enum import Enum
 from typing import Any
 
@@ -39,6 +40,7 @@ SCHEDULER = "hamgr"
 _DEFAULT_GRACE_S = 30
 _FINAL = ("Succeeded", "Failed")
 _BACK_OFF = re.compile(r"back-off (?:(\d+)m)?(\d+)s restarting")  # the kubelet's words, with Go's durations
+_BACK_OFF_RESET_S = 600  # a container that has run for so long is restarted at once again
 
 # Waiting reasons that no amount of waiting cures (kubelet: pkg/kubelet/kuberuntime, pkg/kubelet/images).
 _HOPELESS = {
@@ -106,13 +108,28 @@ def _state(pod: Mapping[str, Any]) -> tuple[PodState, str]:
         if reason.get("reason") in _HOPELESS and not _PASSES.search(said):
             return PodState.BLOCKED, f"cannot start container {container['name']}: {said}"
     for container, reason in waiting:
-        if reason.get("reason") == "CrashLoopBackOff":
+        if reason.get("reason") == "CrashLoopBackOff" or _has_crashed_again(pod, container):
             return PodState.CRASHING, f"keeps crashing: container {container['name']} {_last_ending(container)}"
     if has_run(pod):
         return PodState.UNREADY, _unready(pod)
     if ANNOTATION_PARKED in annotations_of(pod):
         return PodState.PARKED, "is parked: it waits for its volume"
     return PodState.STARTING, f"is starting: {_starting(pod)}"
+
+
+def _has_crashed_again(pod: Mapping[str, Any], container: Mapping[str, Any]) -> bool:
+    """Whether a container has ended so soon after its restart that its kubelet will back off. That says so itself only
+    with its next report, a second later or more."""
+    ended = (container.get("state") or {}).get("terminated")
+    is_init = container not in (pod["status"].get("containerStatuses") or [])
+    restarted = (pod.get("spec") or {}).get("restartPolicy", "Always") == "Always"
+    if not ended or is_init or not restarted or not container.get("restartCount"):
+        return False
+    try:
+        ran = datetime.fromisoformat(ended["finishedAt"]) - datetime.fromisoformat(ended["startedAt"])
+    except (KeyError, TypeError, ValueError):  # of a container that went with its node
+        return False
+    return ran.total_seconds() < _BACK_OFF_RESET_S
 
 
 def is_rejected(pod: Mapping[str, Any]) -> bool:
@@ -230,7 +247,7 @@ def _endings(pod: Mapping[str, Any]) -> str:
 
 
 def _last_ending(container: Mapping[str, Any]) -> str:
-    last = (container.get("lastState") or {}).get("terminated") or (container.get("state") or {}).get("terminated")
+    last = (container.get("state") or {}).get("terminated") or (container.get("lastState") or {}).get("terminated")
     return _ending(last) if last else "has not run yet"
 
 
@@ -292,6 +309,12 @@ def is_removed_by_force(pod: Mapping[str, Any]) -> bool:
     """Whether its deletion has no time left: what still keeps the object is a finalizer, whoever set it."""
     metadata = pod.get("metadata") or {}
     return bool(metadata.get("deletionTimestamp")) and metadata.get("deletionGracePeriodSeconds") == 0
+
+
+def is_stopped(pod: Mapping[str, Any]) -> bool:
+    """Whether its kubelet has ended a pod that was deleted. The object stays until the kubelet's next look at its
+    containers, up to a second later, or for as long as somebody's finalizer keeps it."""
+    return is_terminating(pod) and has_ended(pod)
 
 
 def is_over(pod: Mapping[str, Any]) -> bool:

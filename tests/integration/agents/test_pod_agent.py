@@ -76,7 +76,7 @@ def test_from_start_to_stop(world: ScriptedCluster, context: Context, agent: Pod
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     assert uid_of(pod(world.kube, "db-n1")) == uid_of(made)
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
-    assert gone(world.kube, "db-n1")
+    wait_until(lambda: gone(world.kube, "db-n1"))
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
 
 
@@ -92,7 +92,7 @@ def test_a_pod_that_was_never_bound_keeps_its_name_from_nobody(
     elsewhere = context("db", "n2", template=PLAIN)
     world.kube.post(POD.collection("default"), agent.wanted(elsewhere))
     assert agent.perform("stop", elsewhere).rc is Ocf.OK
-    assert gone(world.kube, "db-n2")
+    wait_until(lambda: gone(world.kube, "db-n2"))
 
 
 def test_a_late_binding_is_void_once_the_pod_was_touched(
@@ -353,7 +353,7 @@ def test_a_pod_whose_labels_were_changed_is_stopped_all_the_same(
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     world.kube.patch_merge(POD.path("db-n1", "default"), {"metadata": {"labels": labels}})
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
-    assert find(world.kube, "db-n1", "default") is None
+    wait_until(lambda: find(world.kube, "db-n1", "default") is None)
 
 
 def test_another_clusters_pod_of_the_same_name_is_not_stopped(
@@ -392,6 +392,19 @@ def test_a_finalizer_on_a_pod_that_has_ended_holds_up_neither_its_stop_nor_a_sta
     world.kube.patch_merge(path, {"metadata": {"finalizers": None}})
 
 
+def test_a_stop_ends_with_the_kubelets_word_and_not_when_that_has_tidied_up(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    world.script.lingering.add("db-n1")
+    stopped = agent.perform("stop", context("db", "n1", template=PLAIN))
+    assert (stopped.rc, stopped.reason, gone(world.kube, "db-n1")) == (Ocf.OK, "", False)
+    views = [HostView()]  # when the start begins; then the kubelet dies
+    dying = replace(context("db", "n1", template=PLAIN), host=lambda _: views.pop() if views else HostView("it hangs"))
+    assert "is still being stopped, and the kubelet of n1 does not work" in agent.perform("start", dying).reason
+    assert agent.perform("start", context("db", "n2", template=PLAIN)).rc is Ocf.OK
+
+
 def test_stop_never_forces(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     world.script.dead.add("n1")
@@ -425,6 +438,18 @@ def test_a_pod_removed_by_force_is_not_proved_to_have_stopped(
     world.script.silent.clear()
     world.nudge()
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+
+
+def test_the_node_is_asked_again_soon_about_a_pod_removed_by_force(
+    world: ScriptedCluster, context: Context, agent: PodAgent, cache: Cache, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its answer wakes nobody: a stop went on two seconds after the unmount."""
+    forced_off(world, context, agent, cache)
+    pauses: list[float] = []
+    monkeypatch.setattr(cache, "wait_for", lambda _changed, timeout_s, _cancelled: pauses.append(timeout_s))
+    asking = context("db", "n1", template=WITH_DISK, unmounted=lambda *_: bool(pauses))
+    assert agent.perform("stop", asking).rc is Ocf.OK
+    assert pauses == [0.25]
 
 
 NFS = PLAIN | {"volumes": [{"name": "v", "nfs": {"server": "files", "path": "/db"}}]}
@@ -908,7 +933,7 @@ def test_what_nothing_is_known_of_is_stopped_where_its_labels_are_found(
     world.kube.post("/api/v1/namespaces", {"metadata": {"name": "shop"}})
     assert agent.perform("start", context("db", "n1", template=PLAIN, namespace="shop")).rc is Ocf.OK
     assert agent.perform("stop", context("db", "n1")).rc is Ocf.OK
-    assert find(world.kube, "db-n1", "shop") is None
+    wait_until(lambda: find(world.kube, "db-n1", "shop") is None)
     assert agent.perform("stop", context("db", "n1")).rc is Ocf.OK
 
 
@@ -989,7 +1014,7 @@ def test_a_pod_that_its_kubelet_rejects_is_a_failure_of_this_node_at_once(
     assert agent.perform("start", context("db", "n2", template=PLAIN)).rc is Ocf.OK
     assert agent.perform("stop", context("db", "n2", template=PLAIN)).rc is Ocf.OK
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
-    assert gone(world.kube, "db-n1")
+    wait_until(lambda: gone(world.kube, "db-n1"))
     world.script.rejecting.clear()
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     assert uid_of(pod(world.kube, "db-n1")) != refused

@@ -60,6 +60,17 @@ def test_what_is_mounted_is_said_so_until_it_is_not(reporter, questions, mountin
     wait_until(lambda: questions.unmounted("n1", DISK) is True)
 
 
+def test_an_unmount_right_after_the_question_is_its_answer(store, reporter, questions, mountinfo, monkeypatch):
+    monkeypatch.setattr(mounts, "UNMOUNT_S", 30.0)
+    monkeypatch.setattr(mounts, "FIRST_ANSWER_S", 30.0)
+    mountinfo.write_text(table("/", staged("/var/lib/kubelet", DISK)))
+    with ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(questions.unmounted, "n1", DISK)
+        wait_until(lambda: store.read(ANSWERS).entries)
+        mountinfo.write_text(table("/"))
+        assert answer.result() is True
+
+
 def test_each_new_question_is_looked_at_anew(reporter, questions, mountinfo):
     assert questions.unmounted("n1", DISK) is True
     mountinfo.write_text(table(staged("/var/lib/kubelet", DISK)))

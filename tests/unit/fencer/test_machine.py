@@ -335,6 +335,12 @@ def test_stop_needs_the_kubelets_word() -> None:
     assert [proof.kind for proof in ended.proofs] == ["stopped"]
 
 
+def test_stop_does_not_wait_for_the_object_of_a_pod_that_has_ended() -> None:
+    record = a_record("stop", phase=Phase.STOP)
+    assert next_step(record, seen(PodSeen(present=True, ended=True))) == Act(Effect.STOP_POD, pods=(POD,))
+    assert isinstance(next_step(record, seen(PodSeen(present=True, terminating=True, ended=True))), Advance)
+
+
 def test_nothing_to_stop_is_no_proof() -> None:
     step = next_step(a_record("stop", phase=Phase.STOP, pods=()), seen())
     assert step == Fail(reason("no-pod", node="n1"))

@@ -101,6 +101,31 @@ def test_states(given: dict[str, Any] | None, state: PodState, words: str) -> No
     assert bool(judged.why) == (state is not PodState.READY)
 
 
+@pytest.mark.parametrize(
+    ("restarts", "finished", "policy", "state"),
+    [
+        (1, "2026-01-01T00:09:59Z", "Always", PodState.CRASHING),
+        (1, "2026-01-01T00:10:00Z", "Always", PodState.UNREADY),
+        (0, "2026-01-01T00:00:05Z", "Always", PodState.UNREADY),
+        (1, "2026-01-01T00:00:05Z", "OnFailure", PodState.UNREADY),
+        (1, None, "Always", PodState.UNREADY),
+    ],
+)
+def test_a_second_crash_is_known_before_the_kubelet_says_that_it_backs_off(
+    restarts: int, finished: str | None, policy: str, state: PodState
+) -> None:
+    ended = {"terminated": {"exitCode": 9, "startedAt": "2026-01-01T00:00:00Z", "finishedAt": finished}}
+    given = pod(state=ended, container=RAN | {"restartCount": restarts, "lastState": KILLED})
+    given["spec"]["restartPolicy"] = policy
+    assert (judge_pod(given).state, "exit code 9" in judge_pod(given).why) == (state, True)
+
+
+def test_an_init_container_that_got_through_at_its_second_try_does_not_keep_crashing() -> None:
+    ended = {"terminated": {"exitCode": 0, "startedAt": "2026-01-01T00:00:00Z", "finishedAt": "2026-01-01T00:00:01Z"}}
+    prepared = {"initContainerStatuses": [{"name": "i", "ready": True, "restartCount": 1, "state": ended} | RAN]}
+    assert judge_pod(pod(state=RUNNING, container=RAN, status=prepared)).state is PodState.UNREADY
+
+
 def test_restarts_are_counted() -> None:
     assert judge_pod(pod(state=RUNNING, container={"restartCount": 3}, ready=True)).restarts == 3
 
