@@ -26,11 +26,15 @@ def why_not_departed(ctx: ActionContext, pod: Obj | None, never_bound: str = "")
         return "its end has not been seen yet"
     if pod is None or _end_was_seen(ctx):
         return ""
+    last = cache.last_seen(POD, name, namespace)
+    # That nothing of its disk is mounted says little of one that was waiting for it: a kubelet may learn of its
+    # deletion a minute late, after an outage of the API server, and start it first.
+    if last is not None and not has_run(last) and ctx.departed(ctx.node, uid_of(last)) is False:
+        return f"its kubelet has not let go of UID {uid_of(last)} yet, says the hamgrd on {ctx.node}"
     disks, silent = _volumes_left(ctx, pod)
     for disk in disks:
         if held := why_held(ctx, disk, ctx.node):
             return held
-    last = cache.last_seen(POD, name, namespace)
     return why_not_gone(ctx, last, silent) if silent and last is not None else ""
 
 

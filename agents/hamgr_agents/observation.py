@@ -13,7 +13,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound, Unavailable
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import NODE, PV, PVC, Kind, Obj, name_of, namespace_of, uid_of
-from hamgr.kube.parked import Clearing, Disks, Owner
+from hamgr.kube.parked import PATIENCE_S, Clearing, Disks, Owner
 from hamgr.kube.volumes import Volume, attach_required, in_use, resolve_claim, resolve_pv, volume_of
 
 if TYPE_CHECKING:
@@ -140,16 +140,16 @@ def why_not_gone(ctx: ActionContext, pod: Obj, volumes: Sequence[str]) -> str:
     return f"only the hamgrd on {ctx.node} can say that nothing runs of UID {uid_of(pod)}, which wrote to {volumes[0]}"
 
 
-def clearing(ctx: ActionContext, disks: Disks, owner: Owner = None) -> Callable[[], str]:
-    """A step of a stop that comes before anything is released: it says which parked pod still has to go; empty: none.
+def clearing(ctx: ActionContext, disks: Disks, owner: Owner = None) -> Callable[[], Due | None]:
+    """A step of a stop that comes before anything is released: it says which parked pod still has to go; None: none.
 
     Of ``owner``, or of any that waits for one of these disks.
     """
     stay = ctx.parked_may_stay
     if stay is None:
-        return lambda: ""
+        return lambda: None
     under_way = Clearing(access(ctx).kube, ctx.cluster, ctx.clock)
-    return lambda: under_way.step(disks, owner, stay)
+    return lambda: Due(why, PATIENCE_S) if (why := under_way.step(disks, owner, stay)) else None
 
 
 @dataclass(frozen=True, slots=True)

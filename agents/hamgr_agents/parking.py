@@ -7,7 +7,15 @@ from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
 from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
-from hamgr.kube.volumes import UnusableVolume, attachments, claims_of, note_not_attached, written_sources
+from hamgr.kube.volumes import (
+    UnusableVolume,
+    attachments,
+    claims_of,
+    in_use,
+    note_let_go,
+    note_not_attached,
+    written_sources,
+)
 from hamgr_agents.observation import access, ask_for, look_up, volume_behind
 
 _OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does not fit
@@ -37,13 +45,20 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
 
 def let_it_wait(ctx: ActionContext, wanted: Obj) -> None:
     """See that this node does not say that it has a disk of the pod which is attached elsewhere: its kubelet would try
-    to mount it, and pause for longer after each failure, also when the disk is there at last. Raises KubeError.
+    to mount it, and pause for longer after each failure, also when the disk is there at last.
+
+    Nor that it uses one, for an earlier pod or since a reboot: the new pod would count as warm at once, though its
+    kubelet mounts nothing for it before its next report. Raises KubeError.
     """
     kube = access(ctx).kube
     for claim in claims_of(wanted):
         volume = volume_behind(ctx, ctx.text("namespace"), claim)
         node = ask_for(ctx, NODE, ctx.node)  # before the attachments: it dates them
-        if node is not None and all(a.node != ctx.node for a in attachments(kube, volume)):
+        if node is None or any(a.node == ctx.node for a in attachments(kube, volume)):
+            continue
+        if volume.unique_name in in_use(node) and ctx.unmounted(ctx.node, volume):
+            note_let_go(kube, node, volume)
+        else:
             note_not_attached(kube, node, volume)
 
 

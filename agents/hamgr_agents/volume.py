@@ -222,7 +222,7 @@ class VolumeAgent(Agent):
 
         in_the_way = clearing(ctx, [(ctx.text("namespace"), ctx.text("claim"))])
 
-        def step() -> ActionResult | str:
+        def step() -> ActionResult | Due | str:
             if rival := in_the_way():
                 return rival
             disks, why_none = _disks(ctx)

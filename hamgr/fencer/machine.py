@@ -187,9 +187,8 @@ def _unpark(seen: Seen) -> Step | None:
     to_tell = tuple(rival.pod for rival in waiting if not rival.terminating)
     if to_tell:
         return Act(Effect.UNPARK, pods=to_tell)
-    unconfirmed = tuple(rival.pod for rival in waiting if rival.silent or seen.phase_s >= UNPARK_PATIENCE_S)
-    if unconfirmed:
-        return Act(Effect.UNPARK_BY_FORCE, pods=unconfirmed)
+    if waiting and seen.phase_s >= UNPARK_PATIENCE_S:
+        return Act(Effect.UNPARK_BY_FORCE, pods=tuple(rival.pod for rival in waiting))
     return Wait(reason("waiting-unpark", pod=str(waiting[0].pod))) if waiting else None
 
 

@@ -179,7 +179,7 @@ def see_rivals(kube: Kube, record: FenceRecord, cluster: str) -> tuple[RivalSeen
     disks = {(volume.namespace, volume.claim) for volume in attached}
     found = parked.see_rivals(kube, cluster, disks, None, stay) if disks else []
     return tuple(
-        RivalSeen(pod_ref(rival.pod), rival.terminating, rival.silent, rival.attached)
+        RivalSeen(pod_ref(rival.pod), rival.terminating, rival.attached)
         for rival in found
         if pods.node_of(rival.pod) != record.target.node
     )

@@ -34,12 +34,11 @@ class PodSeen:
 
 @dataclass(frozen=True, slots=True)
 class RivalSeen:
-    """A parked pod elsewhere that would take what the fence releases, and is not to. silent: its kubelet cannot confirm
-    that it is gone. attached: a disk of it is attached to its node already."""
+    """A parked pod elsewhere that would take what the fence releases, and is not to. attached: a disk of it is
+    attached to its node already."""
 
     pod: PodRef
     terminating: bool = False
-    silent: bool = False
     attached: bool = False
 
 

@@ -11,14 +11,12 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from hamgr.kube import nodes
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ANNOTATION_PARKED,
     EVENT,
     LABEL_CLUSTER,
-    NODE,
     POD,
     PVC,
     VOLUME_ATTACHMENT,
@@ -35,8 +33,9 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import find, grace_of, has_run, is_removed_by_force, node_of
 from hamgr.kube.volumes import attached_pv, claims_of
 
-PATIENCE_S = 3.0
-"""For how long a kubelet may take to let a pod go of which it has started nothing; then it counts as silent."""
+PATIENCE_S = 0.2
+"""For how long a kubelet may take to let a pod go of which it has started nothing; then it goes by force. One that
+waits for its next two looks at the containers would hold up a failover for one to two seconds."""
 
 Disks = Collection[tuple[str, str]]
 """(namespace, claim)"""
@@ -73,13 +72,11 @@ def rivals(pods: Iterable[Obj], cluster: str, disks: Disks, owner: Owner, stay: 
 class Rival:
     """A parked pod that has to go before a disk is released.
 
-    silent: its node cannot confirm that it is gone. attached: a disk of it is attached to its node, so it is not the
-    release that it waits for.
+    attached: a disk of it is attached to its node, so it is not the release that it waits for.
     """
 
     pod: Obj
     terminating: bool
-    silent: bool = False
     attached: bool = False
 
 
@@ -90,10 +87,7 @@ def see_rivals(kube: Kube, cluster: str, disks: Disks, owner: Owner, stay: Colle
 
 
 def _look(kube: Kube, pod: Obj) -> Rival:
-    if not is_terminating(pod):
-        return Rival(pod, terminating=False)
-    node = _found(kube, NODE.path(node_of(pod)))
-    return Rival(pod, True, node is None or nodes.ready(node) is not True, _is_attached(kube, pod))
+    return Rival(pod, is_terminating(pod), is_terminating(pod) and _is_attached(kube, pod))
 
 
 def _is_attached(kube: Kube, pod: Obj) -> bool:
@@ -159,7 +153,7 @@ class Clearing:
             if rival.attached:
                 continue
             told = self._told.setdefault(uid_of(rival.pod), self._clock())
-            force = rival.terminating and (rival.silent or self._clock() - told >= PATIENCE_S)
+            force = rival.terminating and self._clock() - told >= PATIENCE_S
             if force or not rival.terminating:
                 name, namespace, uid = name_of(rival.pod), namespace_of(rival.pod), uid_of(rival.pod)
                 send_away(self._kube, name, namespace, uid, by_force=force)

@@ -752,6 +752,18 @@ def test_a_node_that_wrongly_has_the_disk_attached_is_corrected_before_a_pod_wai
     assert world.kube.get(NODE.path("n2"))["status"]["volumesAttached"] == [others]
 
 
+@pytest.mark.parametrize(("unmounted", "stays"), [(True, False), (False, True), (None, True)])
+def test_what_a_kubelet_has_reported_for_an_earlier_pod_makes_no_standby_warm(
+    world: ScriptedCluster, context: Context, agent: PodAgent, unmounted: bool | None, stays: bool
+) -> None:
+    volume = world.add_volume("data")
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    world.script.dead.add("n2")  # until its next report
+    world.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"volumesInUse": [volume.unique_name]}})
+    assert agent.perform("park", context("db", "n2", template=WITH_DISK, unmounted=lambda *_: unmounted)).rc is Ocf.OK
+    assert (volume.unique_name in in_use(world.kube.get(NODE.path("n2")))) is stays
+
+
 def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
     volume = world.add_volume("data")
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
@@ -992,6 +1004,18 @@ def test_a_parked_pod_on_a_silent_node_is_removed_by_force_before_the_disk_is_re
     world.script.stubborn.add("db-n1")
     with pytest.raises(ActionTimeout, match="db-n1 has been told to stop"):
         agent.perform("stop", replace(stop, deadline=stop.clock() + 6))
+    assert gone(world.kube, "db-n2")
+
+
+def test_no_pod_is_made_beside_a_parked_one_of_whose_deletion_its_kubelet_has_not_heard(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    stop = parked_beside(world, context, agent)
+    world.script.dead.add("n2")
+    assert agent.perform("stop", stop).rc is Ocf.OK
+    start = context("db", "n2", timeout_s=1, template=WITH_DISK, unmounted=lambda *_: True)
+    with pytest.raises(ActionTimeout, match="its kubelet has not let go of UID"):
+        agent.perform("start", replace(start, departed=lambda *_: False))
     assert gone(world.kube, "db-n2")
 
 

@@ -471,12 +471,11 @@ def test_nothing_is_released_before_the_parked_pods_that_would_take_it_are_gone(
     assert "default/db-n3" in str(step.what)
     by_force = Act(Effect.UNPARK_BY_FORCE, pods=(one,))
     assert next_step(record, seen(rivals=(going,), phase_s=UNPARK_PATIENCE_S)) == by_force
-    assert next_step(record, seen(rivals=(replace(going, silent=True),))) == by_force
 
 
 def test_a_parked_pod_whose_disk_is_attached_to_its_node_is_not_taken_by_force() -> None:
     record, one = a_record(phase=Phase.CUT), PodRef("default", "db-n3", "u3", "db")
-    attached = RivalSeen(one, terminating=True, silent=True, attached=True)
+    attached = RivalSeen(one, terminating=True, attached=True)
     assert isinstance(next_step(record, seen(rivals=(attached,), phase_s=99.0)), Advance)
 
 
