@@ -158,7 +158,7 @@ class Controller:
             self._busy_at = self._deps.clock()
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
             self._busy_at = self._deps.clock()
-            if self._others_are_freer():
+            if self._others_are_freer() and not self._misses_a_member():
                 session.say_why_it_ends("less depends on another node, which had better lead")
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
@@ -237,6 +237,11 @@ class Controller:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
         return has_freer(self._settings.node, self._others(), pods)
+
+    def _misses_a_member(self) -> bool:
+        """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""
+        notice = self._deps.notice
+        return notice is not None and any(map(notice.suspects, self._others()))
 
     def _alone(self) -> bool:
         """Whether no other daemon could lead instead: then a blind leader is better than none."""

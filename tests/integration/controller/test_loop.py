@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -162,6 +163,21 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
     running.let_pass(15)
     assert running.leads
     assert offers() == 1
+
+
+def test_no_place_is_offered_while_a_host_may_have_crashed(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
+    monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
+    store.transact(puts={"members/n2": {"node": "n2"}, "members/n3": {"node": "n3"}})
+    missed = {"n3"}
+    running = run(cache=CacheWithInstance(), notice=SimpleNamespace(suspects=missed.__contains__))
+    wait_until(lambda: running.leads)
+    running.let_pass(15)
+    assert "handing_over" not in [event["code"] for _, event in read_events(store)]
+    missed.clear()
+    wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
 
 
 def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> None:
