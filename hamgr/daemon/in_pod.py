@@ -14,34 +14,44 @@ KUBELET = "/var/lib/kubelet"
 _HOST_PIDS = "pid:[4026531836]"  # the number of the machine's own PID namespace (PROC_PID_INIT_INO, linux/proc_ns.h)
 
 
-def why_blind(environment: Mapping[str, str], pid_namespace: str, mountinfo: str) -> str:
+def why_blind(environment: Mapping[str, str], pid_namespace: str, mountinfo: str, of_init: str) -> str:
     """Why this process cannot tell what its node's pods do; empty: it can, or it does not run in a pod.
 
     environment: of this process; Kubernetes sets KUBERNETES_SERVICE_HOST in every container. pid_namespace: the target
     of /proc/self/ns/pid. mountinfo: the text of the mount table that hamgrd goes by (proc_pid_mountinfo(5)).
+    of_init: that of process 1.
     """
     if "KUBERNETES_SERVICE_HOST" not in environment:
         return ""
-    if pid_namespace != _HOST_PIDS:
-        return "hamgrd runs in a pod and cannot see the processes of its node; set hostPID: true in the pod's spec"
-    if not _follows_kubelet(mountinfo):
+    followed = _peer_groups(mountinfo, "master", ending="/kubelet")
+    if not followed:
         return (
             f"hamgrd runs in a pod and cannot see the volumes that its kubelet mounts; mount the host's {KUBELET} at a "
             "path that ends in /kubelet, with mountPropagation: HostToContainer"
         )
+    # A node that is a container itself, as kind's are, has a PID namespace of its own: its process 1 is known by
+    # having the kubelet's mounts at first hand.
+    if pid_namespace != _HOST_PIDS and not followed & _peer_groups(of_init, "shared"):
+        return "hamgrd runs in a pod and cannot see the processes of its node; set hostPID: true in the pod's spec"
     return ""
 
 
 def see_node(environment: Mapping[str, str], mountinfo: Path) -> str:
-    """`why_blind` of this process. Raises OSError when the mount table cannot be read."""
-    text = mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
-    return why_blind(environment, str(Path("/proc/self/ns/pid").readlink()), text)
+    """`why_blind` of this process. Raises OSError when its mount table cannot be read."""
+    try:
+        of_init = _text(Path("/proc/1/mountinfo"))
+    except OSError:  # hidden from us
+        of_init = ""
+    return why_blind(environment, str(Path("/proc/self/ns/pid").readlink()), _text(mountinfo), of_init)
 
 
-def _follows_kubelet(mountinfo: str) -> bool:
-    """Whether the kubelet's directory is mounted so that later mounts below it appear here: it has a `master`."""
-    for line in mountinfo.splitlines():
-        fields = line.split(" ")
-        if len(fields) > 6 and fields[4].endswith("/kubelet") and fields[6].startswith("master:"):
-            return True
-    return False
+def _text(mountinfo: Path) -> str:
+    return mountinfo.read_text(encoding="utf-8", errors="surrogateescape")
+
+
+def _peer_groups(mountinfo: str, how: str, ending: str = "") -> set[str]:
+    """The peer groups of the mount points with that ending. how: `shared`, those that they are in; `master`, those
+    whose later mounts appear below them (mount_namespaces(7))."""
+    mounts = (line.partition(" - ")[0].split(" ") for line in mountinfo.splitlines())
+    tags = (tag for fields in mounts for tag in fields[6:] if fields[4].endswith(ending))
+    return {tag.removeprefix(f"{how}:") for tag in tags if tag.startswith(f"{how}:")}

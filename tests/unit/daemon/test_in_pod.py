@@ -11,23 +11,33 @@ HOST_PIDS = "pid:[4026531836]"
 ROOT = "612 500 0:52 / / ro,relatime master:189 - overlay overlay rw"
 KUBELET = "640 612 254:1 /var/lib/kubelet /var/lib/kubelet ro,relatime master:1 - ext4 /dev/vda1 rw"
 PRIVATE = "640 612 254:1 /var/lib/kubelet /var/lib/kubelet ro,relatime - ext4 /dev/vda1 rw"
+BOTH = KUBELET.replace("master:1", "shared:7 master:1")
+NODE = "29 1 254:1 / / rw,relatime shared:1 - ext4 /dev/vda1 rw"
+OWN_PIDS = "pid:[4026532001]"
 
 
-def test_a_pod_with_the_hosts_processes_and_mounts_sees_its_node():
-    assert why_blind(IN_POD, HOST_PIDS, f"{ROOT}\n{KUBELET}\n") == ""
+@pytest.mark.parametrize("kubelet", [KUBELET, BOTH])
+def test_a_pod_with_the_hosts_processes_and_mounts_sees_its_node(kubelet):
+    assert why_blind(IN_POD, HOST_PIDS, f"{ROOT}\n{kubelet}\n", "") == ""
+
+
+def test_so_does_one_on_a_node_that_is_a_container_itself():
+    assert why_blind(IN_POD, OWN_PIDS, f"{ROOT}\n{KUBELET}\n", NODE) == ""
 
 
 def test_on_the_host_nothing_has_to_be_mounted():
-    assert why_blind({}, "pid:[4026532001]", ROOT) == ""
+    assert why_blind({}, OWN_PIDS, ROOT, ROOT) == ""
 
 
 @pytest.mark.parametrize(
-    ("pids", "mounts", "remedy"),
+    ("pids", "mounts", "of_init", "remedy"),
     [
-        ("pid:[4026532001]", f"{ROOT}\n{KUBELET}", "hostPID: true"),
-        (HOST_PIDS, ROOT, "mountPropagation: HostToContainer"),
-        (HOST_PIDS, f"{ROOT}\n{PRIVATE}", "mountPropagation: HostToContainer"),
+        (OWN_PIDS, f"{ROOT}\n{KUBELET}", f"{ROOT}\n{KUBELET}", "hostPID: true"),
+        (OWN_PIDS, f"{ROOT}\n{BOTH}", f"{ROOT}\n{BOTH}", "hostPID: true"),
+        (OWN_PIDS, f"{ROOT}\n{KUBELET}", "", "hostPID: true"),
+        (HOST_PIDS, ROOT, NODE, "mountPropagation: HostToContainer"),
+        (HOST_PIDS, f"{ROOT}\n{PRIVATE}", NODE, "mountPropagation: HostToContainer"),
     ],
 )
-def test_a_blind_hamgrd_is_refused_with_the_remedy(pids, mounts, remedy):
-    assert remedy in why_blind(IN_POD, pids, mounts)
+def test_a_blind_hamgrd_is_refused_with_the_remedy(pids, mounts, of_init, remedy):
+    assert remedy in why_blind(IN_POD, pids, mounts, of_init)
