@@ -43,12 +43,14 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     return "no ReadWriteOnce claim of it is attached to another node, so it would start at once"
 
 
-def let_it_wait(ctx: ActionContext, wanted: Obj) -> None:
-    """See that this node does not say that it has a disk of the pod which is attached elsewhere: its kubelet would try
-    to mount it, and pause for longer after each failure, also when the disk is there at last.
+def let_it_wait(ctx: ActionContext, wanted: Obj) -> str:
+    """Correct what this node says of the pod's disks that are attached elsewhere. Why no pod can wait here; empty: one
+    can. Raises KubeError.
 
-    Nor that it uses one, for an earlier pod or since a reboot: the new pod would count as warm at once, though its
-    kubelet mounts nothing for it before its next report. Raises KubeError.
+    It must not say that it has one: its kubelet would try to mount it, and pause for longer after each failure, also
+    when the disk is there at last. Nor that it uses one: the new pod would count as warm at once, though its kubelet
+    mounts nothing for it before its next report. And a mount that is left of a disk that was taken away stays for as
+    long as any pod wants the disk, which then gets that dead file system.
     """
     kube = access(ctx).kube
     for claim in claims_of(wanted):
@@ -56,10 +58,12 @@ def let_it_wait(ctx: ActionContext, wanted: Obj) -> None:
         node = ask_for(ctx, NODE, ctx.node)  # before the attachments: it dates them
         if node is None or any(a.node == ctx.node for a in attachments(kube, volume)):
             continue
-        if volume.unique_name in in_use(node) and ctx.unmounted(ctx.node, volume):
-            note_let_go(kube, node, volume)
-        else:
-            note_not_attached(kube, node, volume)
+        may_be_mounted = not {volume.unique_name, volume.released_mark}.isdisjoint(in_use(node))
+        unmounted = ctx.unmounted(ctx.node, volume) if may_be_mounted else None
+        if unmounted is False:
+            return f"{volume.pv} is not attached to {ctx.node}, but still mounted there, says the hamgrd on it"
+        (note_let_go if unmounted else note_not_attached)(kube, node, volume)
+    return ""
 
 
 def standby_in_the_way(ctx: ActionContext, rejected: Obj) -> Obj | None:

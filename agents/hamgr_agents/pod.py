@@ -664,10 +664,9 @@ class PodAgent(Agent):
             if refused or (waits and _is_outdated(existing, wanted)):
                 _send_away(ctx, existing)
             return ActionResult(Ocf.OK, refused or judge_pod(existing).why)
-        if refusal := why_not_park(ctx, wanted):
-            return ActionResult(Ocf.ERR_GENERIC, f"pod {name_of(wanted)} is not parked: {refusal}")
         try:
-            let_it_wait(ctx, wanted)
+            if refusal := why_not_park(ctx, wanted) or let_it_wait(ctx, wanted):
+                return ActionResult(Ocf.ERR_GENERIC, f"pod {name_of(wanted)} is not parked: {refusal}")
             self._place(ctx, parked(wanted), leftover)
         except (AlreadyExists, Conflict):
             pass  # tried again later

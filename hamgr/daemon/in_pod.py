@@ -10,16 +10,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from hamgr.daemon.settings import BOOT_ID
+from hamgr.kube.mounts import mount_points
+
 KUBELET = "/var/lib/kubelet"
 _HOST_PIDS = "pid:[4026531836]"  # the number of the machine's own PID namespace (PROC_PID_INIT_INO, linux/proc_ns.h)
 
 
-def why_blind(environment: Mapping[str, str], pid_namespace: str, mountinfo: str, of_init: str) -> str:
+def why_blind(
+    environment: Mapping[str, str], pid_namespace: str, mountinfo: str, of_init: str, boot_id_file: Path = BOOT_ID
+) -> str:
     """Why this process cannot tell what its node's pods do; empty: it can, or it does not run in a pod.
 
     environment: of this process; Kubernetes sets KUBERNETES_SERVICE_HOST in every container. pid_namespace: the target
     of /proc/self/ns/pid. mountinfo: the text of the mount table that hamgrd goes by (proc_pid_mountinfo(5)).
-    of_init: that of process 1.
+    of_init: that of process 1. boot_id_file: as in the settings.
     """
     if "KUBERNETES_SERVICE_HOST" not in environment:
         return ""
@@ -33,16 +38,22 @@ def why_blind(environment: Mapping[str, str], pid_namespace: str, mountinfo: str
     # having the kubelet's mounts at first hand.
     if pid_namespace != _HOST_PIDS and not followed & _peer_groups(of_init, "shared"):
         return "hamgrd runs in a pod and cannot see the processes of its node; set hostPID: true in the pod's spec"
+    # With another boot id than its kubelet's, a node that was fenced would look as if it had restarted since.
+    if boot_id_file == BOOT_ID and str(BOOT_ID) in set(mount_points(of_init)).difference(mount_points(mountinfo)):
+        return (
+            f"hamgrd runs in a pod, whose {BOOT_ID} is not that of its node, a container with one of its own; "
+            "give the pod the node's, and name that file as boot-id-file in hamgrd's settings"
+        )
     return ""
 
 
-def see_node(environment: Mapping[str, str], mountinfo: Path) -> str:
+def see_node(environment: Mapping[str, str], mountinfo: Path, boot_id_file: Path) -> str:
     """`why_blind` of this process. Raises OSError when its mount table cannot be read."""
     try:
         of_init = _text(Path("/proc/1/mountinfo"))
     except OSError:  # hidden from us
         of_init = ""
-    return why_blind(environment, str(Path("/proc/self/ns/pid").readlink()), _text(mountinfo), of_init)
+    return why_blind(environment, str(Path("/proc/self/ns/pid").readlink()), _text(mountinfo), of_init, boot_id_file)
 
 
 def _text(mountinfo: Path) -> str:

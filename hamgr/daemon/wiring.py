@@ -119,7 +119,7 @@ def _build(
     registry.specs()  # a broken agent is to be heard of now
     bound = bound_of(settings)
     boot_id = read_boot_id(base / settings.boot_id_file)
-    if why := see_node(os.environ, base / settings.mountinfo_file):
+    if why := see_node(os.environ, base / settings.mountinfo_file, base / settings.boot_id_file):
         raise SettingsError(why)
     measures = _measures(settings)
     store = Store(store_config(settings, base), on_answer=ignore if measures is None else measures.etcd_answered)

@@ -760,8 +760,22 @@ def test_what_a_kubelet_has_reported_for_an_earlier_pod_makes_no_standby_warm(
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
     world.script.dead.add("n2")  # until its next report
     world.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"volumesInUse": [volume.unique_name]}})
-    assert agent.perform("park", context("db", "n2", template=WITH_DISK, unmounted=lambda *_: unmounted)).rc is Ocf.OK
+    agent.perform("park", context("db", "n2", template=WITH_DISK, unmounted=lambda *_: unmounted))
     assert (volume.unique_name in in_use(world.kube.get(NODE.path("n2")))) is stays
+    assert gone(world.kube, "db-n2") is (unmounted is False)
+
+
+def test_no_pod_waits_on_a_mount_that_a_fence_has_left_dead(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    """As when an operator has let the node in again."""
+    volume = world.add_volume("data")
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    world.script.dead.add("n2")
+    world.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"volumesInUse": [volume.released_mark]}})
+    refused = agent.perform("park", context("db", "n2", template=WITH_DISK, unmounted=lambda *_: False))
+    assert "is not attached to n2, but still mounted there" in refused.reason
+    assert gone(world.kube, "db-n2")
 
 
 def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:

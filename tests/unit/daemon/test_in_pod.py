@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from hamgr.daemon.in_pod import why_blind
@@ -23,6 +25,12 @@ def test_a_pod_with_the_hosts_processes_and_mounts_sees_its_node(kubelet):
 
 def test_so_does_one_on_a_node_that_is_a_container_itself():
     assert why_blind(IN_POD, OWN_PIDS, f"{ROOT}\n{KUBELET}\n", NODE) == ""
+
+
+def test_of_a_node_with_a_boot_id_of_its_own_hamgrd_has_to_read_that():
+    mounts, of_init = f"{ROOT}\n{KUBELET}", f"{NODE}\n31 29 0:5 /b /proc/sys/kernel/random/boot_id ro - tmpfs none rw"
+    assert "name that file as boot-id-file" in why_blind(IN_POD, OWN_PIDS, mounts, of_init)
+    assert why_blind(IN_POD, OWN_PIDS, mounts, of_init, Path("/node/boot_id")) == ""
 
 
 def test_on_the_host_nothing_has_to_be_mounted():
