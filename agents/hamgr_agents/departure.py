@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import POD, Obj, pod_name, uid_of
-from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours
-from hamgr.kube.volumes import UnboundClaim, UnusableVolume, Volume, claims_of, users_of_claim, written_sources
-from hamgr_agents.observation import access, volume_behind, why_held, why_not_gone
+from hamgr.kube.objects import NODE, POD, Obj, pod_name, uid_of
+from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours, node_of
+from hamgr.kube.volumes import UnboundClaim, UnusableVolume, Volume, claims_of, in_use, users_of_claim, written_sources
+from hamgr_agents.observation import access, ask_for, volume_behind, why_held, why_not_gone
 
 
 def why_not_departed(ctx: ActionContext, pod: Obj | None, never_bound: str = "") -> str:
@@ -26,16 +26,28 @@ def why_not_departed(ctx: ActionContext, pod: Obj | None, never_bound: str = "")
         return "its end has not been seen yet"
     if pod is None or _end_was_seen(ctx):
         return ""
-    last = cache.last_seen(POD, name, namespace)
-    # That nothing of its disk is mounted says little of one that was waiting for it: a kubelet may learn of its
-    # deletion a minute late, after an outage of the API server, and start it first.
-    if last is not None and not has_run(last) and ctx.departed(ctx.node, uid_of(last)) is False:
-        return f"its kubelet has not let go of UID {uid_of(last)} yet, says the hamgrd on {ctx.node}"
+    if waits := why_it_may_start(ctx):
+        return waits
     disks, silent = _volumes_left(ctx, pod)
     for disk in disks:
         if held := why_held(ctx, disk, ctx.node):
             return held
+    last = cache.last_seen(POD, name, namespace)
     return why_not_gone(ctx, last, silent) if silent and last is not None else ""
+
+
+def why_it_may_start(ctx: ActionContext) -> str:
+    """Of a pod that waited here for its disk and was removed by force: why its kubelet may start it yet, and then
+    its successor beside it. After an outage of the API server a kubelet may learn of a deletion a minute late.
+    """
+    last = access(ctx).cache.last_seen(POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
+    if last is None or not node_of(last) or has_run(last) or _end_was_seen(ctx):
+        return ""
+    let_go = ctx.departed(ctx.node, uid_of(last))
+    if let_go is None:
+        reported = in_use(ask_for(ctx, NODE, ctx.node) or {})
+        let_go = all(disk.unique_name not in reported for disk in _volumes_left(ctx, last)[0])
+    return "" if let_go else f"the kubelet of {ctx.node} has not let go of UID {uid_of(last)} yet"
 
 
 def why_it_may_write(ctx: ActionContext) -> str:

@@ -74,7 +74,7 @@ from hamgr.kube.volumes import (
     attachments_among,
     claims_of,
 )
-from hamgr_agents.departure import why_it_may_write, why_not_departed
+from hamgr_agents.departure import why_it_may_start, why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
 from hamgr_agents.observation import Due, access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
 from hamgr_agents.parking import let_it_wait, standby_in_the_way, why_not_park
@@ -286,9 +286,7 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, f"a pod {name} exists that is not this resource's: delete it first")
         judged = judge_pod(pod)
         if judged.state is PodState.TERMINATING:
-            why = f"an earlier pod {name} is still being stopped"
-            hopeless = "" if begun.last_resort else no_kubelet(ctx)
-            return ActionResult(Ocf.ERR_GENERIC, f"{why}, and {hopeless}") if hopeless else why
+            return _left_to_kubelet(ctx, f"an earlier pod {name} is still being stopped", anyway=begun.last_resort)
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
             # Without more room another one would fare no better here.
             return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
@@ -386,7 +384,7 @@ class PodAgent(Agent):
         if missing := self._missing(ctx, wanted) or self._unbound(ctx, wanted):
             return waiting(f"pod {name} cannot start: {missing}")
         if held := why_not_departed(ctx, wanted, uid_of(leftover) if leftover else ""):
-            return Due(f"an earlier pod {name} may still run: {held}", _ASK_NODE_S)
+            return _left_to_kubelet(ctx, f"an earlier pod {name} may still run: {held}", anyway=begun.last_resort)
         if begun.full:
             return waiting(f"pod {name} cannot start: {begun.full}")
         with _TURNS.of(self._contested(ctx, wanted)[0]):
@@ -605,7 +603,7 @@ class PodAgent(Agent):
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
-                return Due(f"pod {name} was {_UNCONFIRMED}: {held}", _ASK_NODE_S)
+                return _left_to_kubelet(ctx, f"pod {name} was {_UNCONFIRMED}: {held}")
             return ActionResult(Ocf.OK)
 
         self._patience.forget(ctx)
@@ -665,7 +663,7 @@ class PodAgent(Agent):
                 _send_away(ctx, existing)
             return ActionResult(Ocf.OK, refused or judge_pod(existing).why)
         try:
-            if refusal := why_not_park(ctx, wanted) or let_it_wait(ctx, wanted):
+            if refusal := why_not_park(ctx, wanted) or why_it_may_start(ctx) or let_it_wait(ctx, wanted):
                 return ActionResult(Ocf.ERR_GENERIC, f"pod {name_of(wanted)} is not parked: {refusal}")
             self._place(ctx, parked(wanted), leftover)
         except (AlreadyExists, Conflict):
@@ -742,6 +740,12 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _left_to_kubelet(ctx: ActionContext, why: str, *, anyway: bool = False) -> ActionResult | Due:
+    """Wait for a kubelet to be done with an earlier pod; a failure where it does not work, unless `anyway`."""
+    hopeless = "" if anyway else no_kubelet(ctx)
+    return ActionResult(Ocf.ERR_GENERIC, f"{why}, and {hopeless}") if hopeless else Due(why, _ASK_NODE_S)
 
 
 def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None) -> None:

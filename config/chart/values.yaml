@@ -34,6 +34,9 @@ settings: {}
 # what a reboot has left. It could also read what other pods on its node have mounted, Secrets too (docs/operations.md).
 lookAtDisks: true
 
+# For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): hamgrd gets that file of its node, and says so if it needs it.
+nodeBootId: false
+
 # Where hamgrd runs: by default on every node that has a kubelet, whatever its taints.
 nodeSelector: {}
 tolerations:

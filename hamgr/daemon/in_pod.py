@@ -42,7 +42,7 @@ def why_blind(
     if boot_id_file == BOOT_ID and str(BOOT_ID) in set(mount_points(of_init)).difference(mount_points(mountinfo)):
         return (
             f"hamgrd runs in a pod, whose {BOOT_ID} is not that of its node, a container with one of its own; "
-            "give the pod the node's, and name that file as boot-id-file in hamgrd's settings"
+            "give the pod the node's, and name that file as boot-id-file in hamgrd's settings (the chart's nodeBootId)"
         )
     return ""
 

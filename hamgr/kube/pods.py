@@ -40,6 +40,7 @@ SCHEDULER = "hamgr"
 _DEFAULT_GRACE_S = 30
 _FINAL = ("Succeeded", "Failed")
 _BACK_OFF = re.compile(r"back-off (?:(\d+)m)?(\d+)s restarting")  # the kubelet's words, with Go's durations
+_LOST = ("Unknown", "ContainerStatusUnknown")  # of a container that went with its node, as its back-off did
 _BACK_OFF_RESET_S = 600  # a container that has run for so long is restarted at once again
 
 # Waiting reasons that no amount of waiting cures (kubelet: pkg/kubelet/kuberuntime, pkg/kubelet/images).
@@ -123,11 +124,11 @@ def _has_crashed_again(pod: Mapping[str, Any], container: Mapping[str, Any]) -> 
     ended = (container.get("state") or {}).get("terminated")
     is_init = container not in (pod["status"].get("containerStatuses") or [])
     restarted = (pod.get("spec") or {}).get("restartPolicy", "Always") == "Always"
-    if not ended or is_init or not restarted or not container.get("restartCount"):
+    if not ended or is_init or not restarted or not container.get("restartCount") or ended.get("reason") in _LOST:
         return False
     try:
         ran = datetime.fromisoformat(ended["finishedAt"]) - datetime.fromisoformat(ended["startedAt"])
-    except (KeyError, TypeError, ValueError):  # of a container that went with its node
+    except (KeyError, TypeError, ValueError):
         return False
     return ran.total_seconds() < _BACK_OFF_RESET_S
 

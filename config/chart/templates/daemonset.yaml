@@ -80,6 +80,9 @@ spec:
             - {name: settings, mountPath: /etc/hamgr, readOnly: true}
             - {name: kubelet, mountPath: /var/lib/kubelet, readOnly: true, mountPropagation: HostToContainer}
             - {name: tmp, mountPath: /tmp}
+            {{- if .Values.nodeBootId }}
+            - {name: boot-id, mountPath: /node/boot_id, readOnly: true}
+            {{- end }}
       volumes:
         - name: settings
           projected:
@@ -96,3 +99,7 @@ spec:
           hostPath: {path: /var/lib/kubelet, type: Directory}
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 64Mi}
+        {{- if .Values.nodeBootId }}
+        - name: boot-id
+          hostPath: {path: /proc/sys/kernel/random/boot_id, type: File}
+        {{- end }}

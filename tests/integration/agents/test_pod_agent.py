@@ -1021,15 +1021,23 @@ def test_a_parked_pod_on_a_silent_node_is_removed_by_force_before_the_disk_is_re
     assert gone(world.kube, "db-n2")
 
 
+@pytest.mark.parametrize("said", [False, None])
 def test_no_pod_is_made_beside_a_parked_one_of_whose_deletion_its_kubelet_has_not_heard(
-    world: ScriptedCluster, context: Context, agent: PodAgent
+    world: ScriptedCluster, context: Context, agent: PodAgent, cache: Cache, said: bool | None
 ) -> None:
-    stop = parked_beside(world, context, agent)
+    parked_beside(world, context, agent)
+    wait_until(lambda: in_use(world.kube.get(NODE.path("n2"))))
     world.script.dead.add("n2")
-    assert agent.perform("stop", stop).rc is Ocf.OK
-    start = context("db", "n2", timeout_s=1, template=WITH_DISK, unmounted=lambda *_: True)
-    with pytest.raises(ActionTimeout, match="its kubelet has not let go of UID"):
-        agent.perform("start", replace(start, departed=lambda *_: False))
+    world.kube.delete(POD.path("db-n2", "default"), uid=uid_of(pod(world.kube, "db-n2")), grace=0)
+    wait_until(lambda: cache.get(POD, "db-n2", "default") is None)
+    there = replace(context("db", "n2", template=WITH_DISK, unmounted=lambda *_: True), departed=lambda *_: said)
+    assert "the kubelet of n2 has not let go of UID" in agent.perform("park", there).reason
+    given_up = agent.perform("stop", replace(there, host=lambda _: HostView("it hangs")))
+    assert (given_up.rc, given_up.reason.endswith("does not work: it hangs")) == (Ocf.ERR_GENERIC, True)
+    assert gone(world.kube, "db-n2")
+    assert agent.perform("stop", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    with pytest.raises(ActionTimeout, match="the kubelet of n2 has not let go of UID"):
+        agent.perform("start", replace(there, deadline=there.clock() + 1))
     assert gone(world.kube, "db-n2")
 
 

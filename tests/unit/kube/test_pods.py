@@ -120,6 +120,12 @@ def test_a_second_crash_is_known_before_the_kubelet_says_that_it_backs_off(
     assert (judge_pod(given).state, "exit code 9" in judge_pod(given).why) == (state, True)
 
 
+def test_a_container_that_went_with_its_node_has_not_crashed() -> None:
+    ran = {"startedAt": "2026-01-01T00:00:00Z", "finishedAt": "2026-01-01T00:03:00Z"}
+    lost = {"terminated": {"exitCode": 255, "reason": "Unknown"} | ran}
+    assert judge_pod(pod(state=lost, container=RAN | {"restartCount": 1})).state is PodState.UNREADY
+
+
 def test_an_init_container_that_got_through_at_its_second_try_does_not_keep_crashing() -> None:
     ended = {"terminated": {"exitCode": 0, "startedAt": "2026-01-01T00:00:00Z", "finishedAt": "2026-01-01T00:00:01Z"}}
     prepared = {"initContainerStatuses": [{"name": "i", "ready": True, "restartCount": 1, "state": ended} | RAN]}
