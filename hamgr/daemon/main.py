@@ -17,6 +17,7 @@ import structlog
 from hamgr import __version__
 from hamgr.api.exits import Exit
 from hamgr.daemon import logs
+from hamgr.daemon.memory import Heap
 from hamgr.daemon.notify import Notifier
 from hamgr.daemon.selffence.bound import bound_of
 from hamgr.daemon.settings import (
@@ -120,6 +121,7 @@ def explain(error: Exception, config: Path) -> tuple[str, int]:
 def _run(path: Path, settings: Settings) -> int:
     from hamgr.daemon.wiring import build
 
+    heap = Heap()
     notifier = Notifier()
     stop = threading.Event()
     reload = _Reload(path, settings, notifier)
@@ -130,9 +132,13 @@ def _run(path: Path, settings: Settings) -> int:
         for wake in wakes:
             wake()
 
+    def each_round() -> None:
+        reload.carry_out_if_asked()
+        heap.trim_if_due()
+
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, on_signal)
-    daemon = build(settings, path.parent, notifier, reload.carry_out_if_asked)
+    daemon = build(settings, path.parent, notifier, each_round)
     wakes.append(daemon.controller.wake)
     try:
         log.info("started", version=__version__, cluster=settings.cluster, node=settings.node, pid=os.getpid())
