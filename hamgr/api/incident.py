@@ -30,6 +30,7 @@ class Outage:
 
     since: the last moment at which it certainly served, so that the true outage is no longer than this one. until: when
     it served again; empty: not within this incident. took_s: null while it lasts. meant: it was stopped on purpose.
+    served: false where no such moment is known, as after maintenance; `since` is when it was found down then.
     """
 
     resource: str
@@ -38,6 +39,7 @@ class Outage:
     until: str = ""
     took_s: float | None = None
     meant: bool = False
+    served: bool = True
 
 
 @dataclass(frozen=True, slots=True)

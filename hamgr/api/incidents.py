@@ -215,7 +215,7 @@ def _outages(story: _Story) -> Iterator[Outage]:
 
 
 def _outage(story: _Story, whole: str, decisions: list[Decision], interrupted: list[Decision]) -> Outage:
-    since, by = _since(story, interrupted, {decision["resource"] for decision in decisions})
+    since, by, served = _since(story, interrupted, {decision["resource"] for decision in decisions})
     last = {decision["resource"]: decision for decision in decisions}.values()
     latest = {decision["resource"]: decision for decision in story.decisions}  # renamed ones are stopped by themselves
     up = [one for one in last if one.get("dest") and latest[one["resource"]].get("dest")]
@@ -224,35 +224,37 @@ def _outage(story: _Story, whole: str, decisions: list[Decision], interrupted: l
     wanted = {one["resource"] for one in up}
     until = _until(story, since, wanted)
     if until is None:
-        return Outage(whole, text_of(since), by, meant=not wanted)
-    return Outage(whole, text_of(since), by, text_of(until), round(until - since, 3))
+        return Outage(whole, text_of(since), by, meant=not wanted, served=served)
+    return Outage(whole, text_of(since), by, text_of(until), round(until - since, 3), served=served)
 
 
-def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> tuple[float, str]:
-    """The last moment at which it served for certain, and how that is known."""
+def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> tuple[float, str, bool]:
+    """When an outage began, how that is known, and as `Outage.served`."""
     sources = {str(decision.get("source", "")) for decision in interrupted}
-    known: list[tuple[float, str]] = []
+    known: list[tuple[float, str, bool]] = []
     for source in sorted(sources & story.lost.keys()):
         noted = story.lost[source]
         heard = noted.event.data.get("heard_at")
-        known.append((heard, f"{source} was last heard") if heard else (noted.at, f"{source} was noticed to be lost"))
+        noticed = (noted.at, f"{source} was noticed to be lost", False)
+        known.append((heard, f"{source} was last heard", True) if heard else noticed)
     for noted in story.of("operation"):
         if noted.event.resource in parts:
             known += _seen_to_end(noted)
     for fence in story.fences:
         if fence.target in sources or any(f"/{part}-{source}" in fence.target for part in parts for source in sources):
-            known.append((seconds(fence.started_at), f"{fence.target} was being fenced"))
-    return min(known, default=(story.noted[0].at, "this began"))
+            known.append((seconds(fence.started_at), f"{fence.target} was being fenced", True))
+    return min(known, default=(story.noted[0].at, "this began", False))
 
 
-def _seen_to_end(noted: _Noted) -> Iterator[tuple[float, str]]:
+def _seen_to_end(noted: _Noted) -> Iterator[tuple[float, str, bool]]:
     """When an instance still ran, by an operation that found it otherwise or ended it."""
     name, began = noted.event.resource, noted.at - noted.event.data.get("took_ms", 0) / 1000
     before = noted.event.data.get("before_at")
     if noted.task == "monitor":
-        yield (before, f"{name} was last seen to run") if before else (began, f"the monitor of {name} failed")
+        failed = (began, f"the monitor of {name} failed", False)
+        yield (before, f"{name} was last seen to run", True) if before else failed
     elif noted.task in _STOPS:
-        yield began, f"{name} was told to {noted.task}"
+        yield began, f"{name} was told to {noted.task}", True
 
 
 def _until(story: _Story, since: float, wanted: set[str]) -> float | None:

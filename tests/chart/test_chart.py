@@ -148,6 +148,15 @@ def test_hamgrd_may_enter_the_kubelets_directories_unless_that_is_not_wanted():
     assert groups(THREE | {"lookAtDisks": False}) is None
 
 
+def test_the_boot_id_that_hamgrd_is_told_to_read_is_its_nodes():
+    objects, _ = rendered({**THREE, "nodeBootId": True})
+    named = yaml.safe_load(one(objects, "ConfigMap", "hamgr")["data"]["hamgrd.yaml"])["boot-id-file"]
+    spec = one(objects, "DaemonSet", "hamgr")["spec"]["template"]["spec"]
+    (name,) = [mount["name"] for mount in spec["containers"][0]["volumeMounts"] if mount["mountPath"] == named]
+    (volume,) = [volume for volume in spec["volumes"] if volume["name"] == name]
+    assert volume["hostPath"]["path"] == "/proc/sys/kernel/random/boot_id"
+
+
 def test_the_namespace_has_a_quota_for_the_priority_of_its_pods():
     """GKE creates no pod of a critical priority without one."""
     objects, _ = rendered(THREE)

@@ -125,7 +125,8 @@ def told_outage(outage: Outage, zone: tzinfo | None = None) -> str:
         return f"{outage.resource} was stopped on purpose: since {since}"
     if outage.took_s is None:
         return f"{outage.resource} is DOWN since {since}"
-    return f"{outage.resource}: {span(outage.took_s)} at most (from {since}, to {time_of_day(outage.until, zone)})"
+    bound = "at most" if outage.served else "or more"
+    return f"{outage.resource}: {span(outage.took_s)} {bound} (from {since}, to {time_of_day(outage.until, zone)})"
 
 
 def shortened(text: str) -> str:

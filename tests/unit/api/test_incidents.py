@@ -10,7 +10,7 @@ import pytest
 from hamgr.api.events import Event
 from hamgr.api.incidents import incidents, text_of
 from hamgr.api.status import FenceStatus, FenceStep, Finding, NodeStatus, StatusDoc
-from hamgr.cli.render.incident import phases, render_incident, render_list, what_next
+from hamgr.cli.render.incident import phases, render_incident, render_list, told_outage, what_next
 from hamgr.cli.render.incident_html import page
 
 NOON = 1_797_595_200.0
@@ -106,6 +106,18 @@ def test_a_container_died():
     assert (one.cause, one.ordered) == ("monitor of mariadb on n1 failed: its container has ended", False)
     assert (one.outages[0].took_s, one.outages[0].since_by) == (6.0, "mariadb was last seen to run")
     assert "the old instance had ended before the next one began" in one.data
+
+
+@pytest.mark.parametrize(("known", "told"), [({"before_at": NOON + 4}, "3.5 s at most"), ({}, "2.5 s or more")])
+def test_what_was_found_down_by_its_first_monitor_may_have_been_so_for_long(known, told):
+    log = Log()
+    log.add(5, "operation", "there is no such pod", "warning", "n1", "mariadb", task="monitor", **known)
+    log.decide(5.1, "monitor of mariadb on n1 has failed", "recover", "n1", "n1")
+    for at_s, (name, agent) in zip((5.6, 7, 7.5), PARTS, strict=True):
+        log.start(at_s, name, agent, "n1")
+    log.ended(8)
+    (one,) = incidents(log.events, [])
+    assert told in told_outage(one.outages[0])
 
 
 def test_what_is_not_over_says_so():
