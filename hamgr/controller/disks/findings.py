@@ -40,8 +40,8 @@ def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) ->
             continue
         text = (
             f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(used)} and is not hamgr's: "
-            "two writers on one node, and neither a start nor a fence by volume beside it; end it, and whatever "
-            "makes it"
+            "it is a second writer whenever the disk is on its node, and neither a start nor a fence by volume goes on "
+            "beside it; end it, and whatever makes it"
         )
         yield Finding("foreign-user", text, node=node_of(pod))
 

@@ -67,7 +67,8 @@ class Insight:
 
     accounts: of each primitive that is down, what the scheduler says about it now. under_way: the resources that the
     transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
-    primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm.
+    primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
+    primitive, what is missing outside for its start.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -75,6 +76,7 @@ class Insight:
     deciding: bool = False
     stranded: Mapping[str, Stranded] = field(default_factory=dict)
     unwarmed: Mapping[str, str] = field(default_factory=dict)
+    waiting: Mapping[str, str] = field(default_factory=dict)
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -262,7 +264,8 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     asked = _asked_for(top, root, insight.accounts.get(root.id))
     if asked:
         return Finding("resource-disabled", f"{what} is stopped: {asked}", resource=top.id)
-    why = _why_down(root, insight.accounts.get(root.id), doc)
+    missing = insight.waiting.get(root.id)
+    why = f"{root.id} waits: {missing}" if missing else _why_down(root, insight.accounts.get(root.id), doc)
     moving = any(leaf.id in insight.under_way or leaf.pending for leaf in down)
     if not moving and not insight.deciding:
         return Finding("resource-down", f"{what} is down and should run: {why}", CRITICAL, resource=top.id)

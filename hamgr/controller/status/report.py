@@ -181,6 +181,7 @@ class Reporter:
             deciding=self._transitions.wanted and self._transitions.run is None,
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),
+            waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
         )
         return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight)
 

@@ -55,7 +55,7 @@ def test_a_foreign_pod_on_our_claim_is_a_warning_by_daylight() -> None:
     pods = [ours, pod("backup"), pod("waits", node=""), pod("done", phase="Succeeded"), pod("other", claim="logs")]
     (found,) = foreign_users(pods, [DATA], "c")
     assert (found.code, found.severity, found.node) == ("foreign-user", WARNING, "n1")
-    assert found.text.startswith("pod default/backup on n1 uses claim default/data and is not hamgr's: two writers")
+    assert found.text.startswith("pod default/backup on n1 uses claim default/data and is not hamgr's: it is a")
 
 
 def test_the_clusters_label_alone_hides_no_pod() -> None:

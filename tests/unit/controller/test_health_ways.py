@@ -18,7 +18,8 @@ from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.status.draft import Draft
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
-from hamgr.executor.ocf import ExecStatus
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 
 ONE = """\
@@ -116,6 +117,17 @@ def barred(*nodes: str) -> World:
     world.cluster_state.set_bars({"db": dict.fromkeys(nodes, ZONE_A)})
     world.transitions.reschedule("test")
     world.settle()
+    return world
+
+
+def lacks_a_secret() -> World:
+    world = World(ONE)
+    world.until(lambda: bool(world.ops("start", "db")))
+    (start,) = world.ops("start", "db")
+    world.executor.in_flight.remove(start)
+    missing = "Secret default/db does not exist"
+    world.leader.operation_ended(OpResult(start, Ocf.ERR_GENERIC, ExecStatus.DONE, missing, waiting=True))
+    world.until(lambda: world.transitions.idle)
     return world
 
 
@@ -298,6 +310,7 @@ WAYS = {
     "its node is lost, the fence fails": Way(
         fence_failed, ("lost and not proved gone: db", "`hamgr fence --confirm n2`"), "node-unclean"
     ),
+    "it waits for a Secret": Way(lacks_a_secret, ("should run: db waits: Secret default/db does not exist",)),
     "it is being started": Way(starting, ("db is down: it is being started",), "resource-recovering", WARNING),
 }
 
