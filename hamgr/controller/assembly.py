@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from hamgr.controller.apart import Answers, Submit
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, FenceChanged, OperationEnded
@@ -47,9 +48,10 @@ def assemble(
     background: Background,
     post: Callable[[Event], None],
     is_busy: Callable[[], bool],
+    submit: Submit,
 ) -> Parts:
-    """Nothing of it has an effect yet. post: takes events from other threads. is_busy: as `BusyLoop.is_busy`. Raises
-    StoreError."""
+    """Nothing of it has an effect yet. post: takes events from other threads. is_busy: as `BusyLoop.is_busy`. submit:
+    for the questions to the scheduler that decisions wait for. Raises StoreError."""
     listeners = [*deps.listeners, background.kube_events.take, *([] if deps.alerts is None else [deps.alerts.tell])]
     writes = WriteQueue(leadership, Announcements(past.snapshots[STATE], listeners, deps.now))
     recorder = EventRecorder(writes, EventLog(deps.store, leadership), deps.now)
@@ -67,6 +69,7 @@ def assemble(
         past.snapshots[HOSTS],
         deps.notice,
     )
+    answers = Answers(submit, deps.clock, cluster.time)
     peers = Peers(deps.cache, deps.executor_deps.cluster, deps.now)
     executor = Executor(
         deps.registry,
@@ -82,7 +85,7 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
-        may_begin=lambda: not is_busy(),
+        may_begin=lambda: not (is_busy() or answers.awaited),
     )
     return Parts(
         settings=settings,
@@ -91,6 +94,7 @@ def assemble(
         cluster_state=cluster_state,
         cluster=cluster,
         transitions=Transitions(),
+        answers=answers,
         observations=observations,
         executor=executor,
         peers=peers,

@@ -18,6 +18,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.controller.apart import NotYet
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.awaited import AwaitedResults
@@ -97,7 +98,7 @@ class Leader:
         self.leaving_nodes = LeavingNodes(parts, fences)
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
         self._actions = TransitionActions(parts)
-        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, standby_of)
+        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standby_of)
         self._refusals = Refusals(parts.clock)
         self._results = OperationResults(
             *(parts, self._actions, self.waiting, self._refusals, self._standby_preference),
@@ -281,7 +282,7 @@ class Leader:
     def _schedule(self) -> TransitionRun | None:
         try:
             run = self._scheduling.ask()
-        except SchedulerFailed:
+        except (NotYet, SchedulerFailed):
             return None
         if run is None:
             if self._transitions.idle and not self.fences.running:

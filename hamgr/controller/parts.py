@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from hamgr.controller.apart import Answers
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.state.cluster import Cluster
@@ -29,6 +30,7 @@ class Parts:
     cluster_state: ClusterState
     cluster: Cluster
     transitions: Transitions
+    answers: Answers
     observations: NodeObservations
     executor: Executor
     peers: Peers

@@ -54,6 +54,7 @@ from hamgr.store.values import Change, Snapshot
 from hamgr.store.watch import Watch
 
 _CLOSE_S = 2.0
+_ANSWER_S = 0.05  # for which a round waits for the scheduler: with few resources that is long enough
 _AUDIT_S = 0.9  # each second, also where rounds are hardly more than that apart
 _AUDIT_WHEN_CALM_S = 10.0
 _AUDIT_AT_MOST_EVERY_S = 0.2
@@ -101,7 +102,11 @@ class LeaderSession:
             claims=lambda resources: disks.claims(resources),
             on_source=lambda text, applied: post(SourceJudged(text, applied)),
         )
-        self._parts = parts = assemble(settings, deps, leadership, self._past, self._background, post, loop.is_busy)
+        self._wake = loop.wake
+        self._scheduler = Apart("scheduler", loop.wake, _ANSWER_S)
+        self._parts = parts = assemble(
+            settings, deps, leadership, self._past, self._background, post, loop.is_busy, self._scheduler.submit
+        )
         self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
         workloads, kube, submit = self._background.workloads, self._background.kube, self._background.inquiries.submit
         targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads)
@@ -124,6 +129,7 @@ class LeaderSession:
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
+        self._put_off: list[Event] = []
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
         self._stirred = True  # whether anything may have changed the records since
@@ -155,6 +161,7 @@ class LeaderSession:
         """End everything: first what has effects; a watch may have to wait for etcd before it ends."""
         self._leader.fences.close()
         self._background.close()
+        self._scheduler.close()
         self._questions.close()
         self._reports.close()
         self._parts.executor.close(_CLOSE_S)
@@ -214,7 +221,12 @@ class LeaderSession:
 
         However many there are, and however long each takes, the leadership is renewed in between.
         """
+        was_awaited = self._parts.answers.awaited
+        events, self._put_off = (*self._put_off, *events), []
         for event in events:
+            if was_awaited and isinstance(event, OperationEnded | FenceChanged):
+                self._put_off.append(event)  # they come by the dozen, and each would make the answer void
+                continue
             self._take(event)
             self._leadership.keep()
             self._stirred = True
@@ -227,6 +239,9 @@ class LeaderSession:
             self._leader.advance()
         elif self._parts.cluster.configuration is not None:
             self._leader.node_monitor.ask_witnesses()
+        if was_awaited and not self._parts.answers.awaited:
+            self.let_actions_begin()
+            self._wake()
 
     def let_actions_begin(self) -> None:
         """Those that have waited for a busy loop."""
@@ -237,6 +252,8 @@ class LeaderSession:
 
         news: whether anything has happened in this round.
         """
+        if self._parts.answers.awaited:
+            return  # they would take the processor from it
         courtesies = (
             self._parking.clear_the_way,
             self._parking.advance,

@@ -36,13 +36,15 @@ _STOP_TIMEOUT_S = 3.0
 
 @dataclass(frozen=True, slots=True)
 class Service:
-    """One process that the init looks after. `restart_s` None: a death is final until somebody asks for a start."""
+    """One process that the init looks after. `restart_s` None: a death is final until somebody asks for a start.
+    nice: as in nice(1), against the other processes of the machine."""
 
     name: str
     argv: list[str]
     log: str
     env: dict[str, str] = field(default_factory=dict)
     restart_s: float | None = 1.0
+    nice: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +147,8 @@ def _spawn(service: Service) -> int:
         return pid
     try:
         os.setsid()
+        if service.nice:
+            _renice(service.nice)
         log = os.open(service.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         os.dup2(log, 1)
         os.dup2(log, 2)
@@ -155,6 +159,14 @@ def _spawn(service: Service) -> int:
         print(f"{service.name} cannot be started: {error}", file=sys.stderr, flush=True)
     finally:
         os._exit(127)
+
+
+def _renice(nice: int) -> None:
+    """Where the kernel shares the processor by sessions, a process's own value counts only inside of its session
+    (sched(7), autogroup). Without root a value below 0 is refused, and the process runs like any other."""
+    with contextlib.suppress(OSError):
+        os.nice(nice)
+        Path("/proc/self/autogroup").write_text(str(nice))
 
 
 def _surround(spec: Spec) -> None:

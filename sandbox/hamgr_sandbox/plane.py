@@ -19,6 +19,7 @@ from hamgr_sandbox.proxy import Cable
 ATTACHER, BALANCER, CONTROLLERS, API_SERVER, PROXY = "attacher", "balancer", "controllers", "apiserver", "proxy"
 NODE_AGENT, HAMGRD = "kubelet", "hamgrd"
 POWER_SWITCH = "powerswitch"
+_HAMGRD_NICE = -10  # nearly ten times the usual share of a busy processor, as by CPUWeight=1000 in hamgrd.service
 
 
 def etcd_access(layout: Layout, record: Record, node: str = "") -> EtcdAccess:
@@ -120,7 +121,7 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
     services = [_python("node", agent, home / "logs", name=NODE_AGENT)]
     if record.options.hamgrd:
         command = [sys.executable, "-m", record.options.hamgrd_module, "--config", str(home / "hamgrd.yaml")]
-        services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log")))
+        services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log"), nice=_HAMGRD_NICE))
     return services
 
 

@@ -137,7 +137,7 @@ class OperationResults:
         if run is not None and action is not None and in_flight:
             (run.graph.fail if failed else run.graph.confirm)(action.id)
         if failed and result.op.interval_ms:
-            self._standby_preference.prefer_standby(result.op.name, result.op.node)
+            self._standby_preference.note_failure(result.op.name, result.op.node)
         if not failed and result.op.task == "stop":
             gone = dict.fromkeys(attributes_of(result.op.name))
             self._cluster_state.update(result.op.node, lambda state: history.set_attributes(state, gone))

@@ -8,6 +8,7 @@ import structlog
 
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
+from hamgr.controller.apart import NotYet
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
@@ -56,6 +57,7 @@ class Scheduling:
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
         self._recorder = parts.recorder
+        self._answers = parts.answers
         self._history_repair = history_repair
         self._start_rules = start_rules
         self._refusals = refusals
@@ -68,6 +70,9 @@ class Scheduling:
     def is_due(self) -> bool:
         """Whether the scheduler has to be asked now."""
         if self._waits_for_first_members():
+            self._answers.forget()
+            return False
+        if self._answers.pending:
             return False
         waited_s = self._parts.clock() - self._asked_at
         if self._refusals.take_due():
@@ -84,23 +89,23 @@ class Scheduling:
         return 0 < self._recheck_s <= lasts_s and not run.graph.ready() and not run.awaits_fence
 
     def ask(self) -> TransitionRun | None:
-        """Ask the scheduler. None: nothing is to be begun. Raises SchedulerFailed, which was told then."""
-        why = self._transitions.take_reasons()
+        """Ask the scheduler. None: nothing is to be begun. Raises NotYet, and SchedulerFailed, which was told then."""
         self._asked_at = self._parts.clock()
         fenced = self._fenced_here()
         self._history_repair.settle(self._transitions.left_operations, fenced)
         self._follow_roles()
         try:
-            transition, limits = self._answer()
-            if self._standby_preference.prefer_standbys(transition):
-                transition, limits = self._answer()
-            if self._history_repair.keep(transition.actions):
-                transition, limits = self._answer()
+            transition, limits = self._last_answer()
+        except NotYet:
+            self._transitions.stay_wanted()
+            raise
         except Exception:  # the next leader would fare no better: go on watching, ask again when something is new
             log.exception("scheduler_failed")
             text = "the scheduler has failed: nothing new is begun; the log says why"
             self._recorder.emit("scheduler_failed", text, level="error")
+            self._settle()
             raise SchedulerFailed from None
+        why = self._settle()
         self._transitions.last = transition
         self._refusals.settle(transition)
         if not _is_something(transition):
@@ -129,12 +134,30 @@ class Scheduling:
         began, leader_id = self._parts.clock(), self._parts.leader_id
         return TransitionRun.of(self._cluster_state.next_transition(), transition, began, why, leader_id, limits)
 
+    def _settle(self) -> str:
+        """Why the scheduler was asked; that is settled now."""
+        self._answers.forget()
+        return self._transitions.take_reasons()
+
+    def _last_answer(self) -> tuple[Transition, Limits]:
+        """An answer may lead to a change of the records, and so to another one. Raises NotYet."""
+        self._standby_preference.draw_the_failed()
+        transition, limits = self._answer()
+        if self._standby_preference.prefer_standbys(transition):
+            transition, limits = self._answer()
+        if self._history_repair.keep(transition.actions):
+            transition, limits = self._answer()
+        return transition, limits
+
+    def _schedule(self, cib: Cib) -> Transition:
+        return self._answers.of(schedule, cib)
+
     def _answer(self) -> tuple[Transition, Limits]:
         self._start_rules.settle()
         cib = as_being_started(self._cluster.cib(), self._transitions.left_operations)
         options = read_options(cib, int(self._parts.now()))
         self._recheck_s = options.duration_ms("cluster-recheck-interval") / 1000
-        return self._one_at_a_time(cib, schedule(cib, self._cluster.time())), Limits.of(options)
+        return self._one_at_a_time(cib, self._schedule(cib)), Limits.of(options)
 
     def _follow_roles(self) -> None:
         """Have each member without roles on record in the role of its group."""
@@ -145,9 +168,8 @@ class Scheduling:
     def _one_at_a_time(self, cib: Cib, transition: Transition) -> Transition:
         """A changed definition reaches the instances of a replicated set one after the other, and its role moves
         when it can."""
-        now, configured = self._cluster.time(), self._cluster.configured
-        peers_of, refused = self._parts.peers.of, self._refusals.pending
-        told, chosen, why = in_turn(cib, transition, configured, peers_of, lambda again: schedule(again, now), refused)
+        configured, peers_of, refused = self._cluster.configured, self._parts.peers.of, self._refusals.pending
+        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused)
         chosen, stays = self._staying(told, chosen)
         why += stays
         if chosen is not transition:
@@ -159,14 +181,13 @@ class Scheduling:
 
     def _staying(self, cib: Cib, transition: Transition) -> tuple[Transition, tuple[str, ...]]:
         """Switchovers wait that would be refused; not one that has begun, nor one whose loss somebody has accepted."""
-        now, unique = self._cluster.time(), self._cluster.configured.unique
-        orders = self._cluster_state.overrides.orders
+        unique, orders = self._cluster.configured.unique, self._cluster_state.overrides.orders
         demoted = {base_of(action.resource) for action in transition.actions if action.task == "demote"}
         demoted -= {base_of(action.resource) for action in self._transitions.left_operations if action.task == "demote"}
         demoted -= {order.resource for order in orders if order.name == "accept_loss"}
         resting = self._refusals.resting - {order.resource for order in orders if order.name == "switchover"}
         sets = {name: self._parts.peers.of(name) for name in sorted(demoted) if unique.get(name)}
-        return staying(cib, transition, sets, lambda again: schedule(again, now), resting)
+        return staying(cib, transition, sets, self._schedule, resting)
 
     def _begin(self, transition: Transition, busy: Busy, limits: Limits, why: str) -> TransitionRun | None:
         then, transition = "", self._ordered(transition)  # first: what is put off has to keep others waiting

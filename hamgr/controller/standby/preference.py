@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial, reduce
 
 import structlog
 
 from hamgr.cib import history
-from hamgr.cib.model import NodeState
+from hamgr.cib.model import Cib, NodeState
+from hamgr.controller.apart import Answers, NotYet
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.executor.ocf import Ocf
 from hamgr.scheduler.transition import Transition
+
+_Staying = Callable[[Cib, Mapping[str, str]], set[str]]
 
 log = structlog.get_logger(__name__)
 
@@ -21,32 +24,54 @@ log = structlog.get_logger(__name__)
 class StandbyPreference:
     """Sets standbys' marks and takes them away. Used by the control thread alone."""
 
-    def __init__(self, cluster: Cluster, cluster_state: ClusterState, standby_of: Callable[[str], str]) -> None:
+    def __init__(
+        self, cluster: Cluster, cluster_state: ClusterState, answers: Answers, standby_of: Callable[[str], str]
+    ) -> None:
         """standby_of: the node where a warm parked pod of a resource waits; empty: nowhere."""
         self._cluster = cluster
         self._cluster_state = cluster_state
+        self._answers = answers
         self._standby_of = standby_of
+        self._failed: list[tuple[str, str]] = []  # resource and node
+
+    def note_failure(self, resource: str, node: str) -> None:
+        """An instance has failed; see `draw_the_failed`."""
+        self._failed.append((resource, node))
+
+    def draw_the_failed(self) -> None:
+        """Where a standby waits with everything but the disk, an instance that has failed is back sooner than in place,
+        where it would cost the standby besides. Unless it would be moved back from there, which costs a second outage.
+
+        For all of them at once: when a node is drained, there are as many as it has pods. Raises NotYet."""
+        self._draw([each for each in self._failed if self._may_go(*each)], self._staying_apart)
+        self._failed.clear()
 
     def prefer_standby(self, resource: str, node: str) -> None:
-        """An instance has failed: where a standby waits with everything but the disk, it is back sooner than in place,
-        where it would cost the standby besides. Unless it would be moved back from there, which costs a second outage;
-        or has broken down by itself both here and there: what is wrong with the application must not have it tour all
-        nodes. A pod that was deleted or evicted says nothing against the application."""
+        """The same for an instance that is about to be fenced, here and now: the fence goes by where it will start."""
+        if self._may_go(resource, node):
+            self._draw([(resource, node)], partial(preference_rule.staying, now=self._cluster.time()))
+
+    def _may_go(self, resource: str, node: str) -> bool:
+        """Not one that has broken down by itself both here and at its standby: what is wrong with the application must
+        not have it tour all nodes. A pod that was deleted or evicted says nothing against the application."""
         standby = self._standby_of(resource)
-        if standby and not all(_broke_down(self._cluster_state.state(each), resource) for each in (node, standby)):
-            self._draw([(resource, node)])
+        states = (self._cluster_state.state(each) for each in (node, standby))
+        return bool(standby) and not all(_broke_down(state, resource) for state in states)
 
     def prefer_standbys(self, transition: Transition) -> bool:
-        """Have what is lost with a node taken over where a standby waits, as `prefer_standby`. Whether that changes
-        the transition.
+        """Have what is lost with a node taken over where a standby waits, as `draw_the_failed`. Whether that changes
+        the transition. Raises NotYet.
 
         As a rule the scheduler starts it there anyway: a standby is parked where it would. But a node that has come
         back since then, with nothing on it yet, may be the better one before anything could get warm there."""
         fenced = {action.node for action in transition.actions if action.task == "stonith"}
         starts = [(action.resource, action.node) for action in transition.actions if action.task == "start"]
-        return bool(fenced) and self._draw(starts, fenced)
+        return bool(fenced) and self._draw(starts, self._staying_apart, fenced)
 
-    def _draw(self, resources: Iterable[tuple[str, str]], down: Collection[str] = ()) -> bool:
+    def _staying_apart(self, cib: Cib, drawn: Mapping[str, str]) -> set[str]:
+        return self._answers.of(preference_rule.staying, cib, drawn)
+
+    def _draw(self, resources: Iterable[tuple[str, str]], staying: _Staying, down: Collection[str] = ()) -> bool:
         """resources: each with the node where it would start otherwise. down: where nothing can start."""
         before: dict[str, NodeState] = {}
         drawn: dict[str, str] = {}
@@ -62,14 +87,17 @@ class StandbyPreference:
             self._cluster_state.set_state(preference_rule.mark(state, resource))
         if not drawn:
             return False
+        stay: set[str] = set()
         try:
-            stay = preference_rule.staying(self._cluster.cib(), drawn, self._cluster.time())
+            stay = staying(self._cluster.cib(), drawn)
+        except NotYet:
+            raise
         except Exception:  # a scheduler that fails must not end the round; without the standby it takes longer, no more
             log.exception("scheduler_failed")
-            stay = set()
-        for node, state in before.items():
-            marked = [resource for resource in sorted(stay) if drawn[resource] == node]
-            self._cluster_state.set_state(reduce(preference_rule.mark, marked, state))
+        finally:
+            for node, state in before.items():
+                marked = [resource for resource in sorted(stay) if drawn[resource] == node]
+                self._cluster_state.set_state(reduce(preference_rule.mark, marked, state))
         return bool(stay)
 
     def forget_standbys(self, resource: str = "") -> None:

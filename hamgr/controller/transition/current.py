@@ -5,6 +5,8 @@ from __future__ import annotations
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.scheduler.transition import GraphAction, Transition
 
+_BY_THE_CLOCK = "the time has come to look again"
+
 
 class Transitions:
     """What the leader is doing and what it has to decide next. Used by the control thread alone."""
@@ -75,8 +77,12 @@ class Transitions:
         """Ask the scheduler once the transition under way has ended by itself."""
         self._reasons.append(why)
 
+    def stay_wanted(self) -> None:
+        """The scheduler was asked and has not answered yet: nobody must hear that all is done."""
+        self._reasons = self._reasons or [_BY_THE_CLOCK]
+
     def take_reasons(self) -> str:
         """Why the scheduler is asked now; they are settled with that."""
-        why = "; ".join(dict.fromkeys(self._reasons)) or "the time has come to look again"
+        why = "; ".join(dict.fromkeys(self._reasons)) or _BY_THE_CLOCK
         self._reasons.clear()
         return why

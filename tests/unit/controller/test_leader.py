@@ -192,6 +192,7 @@ def test_a_standbys_mark_does_not_outlive_the_failure_that_it_was_for() -> None:
     world.settle()
     monitor = next(op for op in world.executor.monitors.values() if op.name == "db")
     world.report(monitor, 7)
+    world.advance()
     assert "parked-db" in world.cluster_state.state(standby).attributes
     world.settle()
     world.advance(61.0)

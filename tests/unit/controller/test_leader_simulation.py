@@ -32,7 +32,8 @@ RESOURCES = ("disk", "db", "web")
 class Play:
     """One seed's events."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, *, slow: bool) -> None:
+        """slow: the scheduler takes rounds to answer, in which anything may happen."""
         self.chance = Random(seed)
         self.world = World()
         self.world.settle()
@@ -57,6 +58,9 @@ class Play:
             (12, self.somebody_acts_by_hand),
             (8, lambda: "time passes"),
         ]
+        if slow:
+            self.world.slow = True
+            self._acts.append((60, self.scheduler_answers))
 
     def step(self) -> None:
         acts = [act for _, act in self._acts]
@@ -93,6 +97,10 @@ class Play:
         assert world.where("disk") == world.where("db")
         assert away not in {node for _, node in world.truth}
         assert {(op.name, op.node) for op in world.executor.monitors.values()} == world.truth
+
+    def scheduler_answers(self) -> str:
+        self.world.answer()
+        return "the scheduler answers"
 
     def operation_ends(self) -> str:
         if not self.world.executor.in_flight:
@@ -221,9 +229,10 @@ FOUND = (
 )
 
 
+@pytest.mark.parametrize("slow", [False, True])
 @pytest.mark.parametrize("seed", [*range(FIRST, FIRST + COUNT), *FOUND])
-def test_nothing_runs_twice_and_the_leader_comes_to_rest(seed: int) -> None:
-    play = Play(seed)
+def test_nothing_runs_twice_and_the_leader_comes_to_rest(seed: int, slow: bool) -> None:
+    play = Play(seed, slow=slow)
     try:
         for _ in range(STEPS):
             play.step()

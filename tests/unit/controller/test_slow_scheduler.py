@@ -1,0 +1,138 @@
+"""The loop goes on while the scheduler works, and nothing is decided by an answer to what was before."""
+
+from __future__ import annotations
+
+import threading
+
+import pytest
+from fixtures.leader_world import NODES, World
+
+from hamgr.controller.apart import Apart
+from hamgr.controller.placement import preference_rule
+
+
+def asking() -> tuple[World, str]:
+    """A cluster that has lost the node of its database, of which the scheduler has been asked; and that node."""
+    world, node = World.serving()
+    world.slow = True
+    world.lose(node)
+    while not world.questions:
+        world.advance()
+    return world, node
+
+
+def order(world: World, name: str, value: str) -> None:
+    world.cluster_state.set_overrides(world.cluster_state.overrides.resource_meta("database", name, value))
+    world.transitions.reschedule("somebody has ordered it")
+
+
+def test_nothing_begins_before_the_answer_and_nobody_hears_that_all_is_done() -> None:
+    world, node = asking()
+    for _ in range(5):
+        world.advance()
+    assert (len(world.questions), world.fencer.running, world.transitions.idle) == (1, {}, False)
+    world.answer()
+    world.advance()
+    assert [record.target.node for record in world.fencer.running.values()] == [node]
+    assert any(node in text for code, text in world.told if code == "transition")  # the reason has been kept
+
+
+def test_a_look_by_the_clock_is_not_forgotten_while_it_takes_long() -> None:
+    world = World.at_rest()
+    world.slow = True
+    world.advance(3600)
+    assert world.questions
+    assert not world.transitions.idle
+    world.answer()
+    world.advance()
+    assert world.transitions.idle
+
+
+def test_what_is_disabled_meanwhile_is_not_started_by_the_earlier_answer() -> None:
+    world = World(slow=True)
+    world.settle()
+    order(world, "target-role", "Stopped")
+    world.settle()
+    order(world, "target-role", "Started")
+    world.advance()
+    order(world, "target-role", "Stopped")
+    world.answer()
+    for _ in range(3):
+        world.advance()
+        assert world.executor.in_flight == []
+        world.answer()
+    assert world.transitions.idle
+
+
+def test_a_node_that_is_back_meanwhile_is_not_fenced_for_having_been_away() -> None:
+    world, node = World.serving()
+    world.slow = True
+    empty = next(name for name in NODES if name != node and not any(at == name for _, at in world.truth))
+    world.lose(empty)
+    while not world.questions:
+        world.advance()
+    world.join(empty)
+    world.advance()
+    world.answer()
+    world.advance()
+    assert world.fencer.running == {}
+
+
+def test_orders_that_keep_coming_put_off_a_fence_for_three_seconds_at_most() -> None:
+    world, _ = asking()
+    began = world.time
+    while not world.fencer.running:
+        order(world, "priority", str(round(10 * (world.time - began))))
+        world.answer()
+        world.advance()
+        assert world.time - began < 3.5
+
+
+def test_an_answer_that_does_not_come_is_worked_out_in_the_loop() -> None:
+    world, _ = asking()
+    world.advance(14)
+    assert not world.fencer.running
+    world.advance(1.1)
+    assert world.fencer.running
+
+
+@pytest.mark.parametrize("which", [0, 1])
+def test_no_standby_is_marked_before_it_is_known_that_it_would_keep_the_database(which: int) -> None:
+    world, node = World.serving()
+    standby = [name for name in NODES if name != node][which]
+    world.slow, world.standby_of = True, lambda resource: standby if resource == "db" else ""
+    world.truth.discard(("db", node))
+    world.report(next(op for op in world.executor.monitors.values() if op.name == "db"), 7)
+    world.advance()
+    assert not preference_rule.is_marked(world.cluster_state.state(standby))
+    world.settle()
+    assert world.where("db") == [standby]
+
+
+def test_pods_that_fail_together_cost_one_question_about_their_standbys(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World.at_rest()
+    asked: list[set[str]] = []
+
+    def staying(_cib: object, drawn: dict[str, str], _now: object) -> set[str]:
+        asked.append(set(drawn))
+        return set()
+
+    monkeypatch.setattr(preference_rule, "staying", staying)
+    world.standby_of = lambda resource: next(name for name in NODES if name not in world.where(resource))
+    for op in [op for op in world.executor.monitors.values() if op.name in ("db", "web")]:
+        world.report(op, 7)
+    world.advance()
+    assert asked == [{"db", "web"}]
+
+
+def test_only_an_answer_that_is_late_wakes_the_loop() -> None:
+    woken, may_answer = threading.Event(), threading.Event()
+    quick, slow = Apart("quick", woken.set, wait_s=60), Apart("slow", woken.set, wait_s=0.01)
+    assert quick.submit(lambda: 1).done()
+    late = slow.submit(may_answer.wait)
+    assert not late.done()
+    assert not woken.is_set()
+    may_answer.set()
+    assert woken.wait(60)
+    quick.close()
+    slow.close()
