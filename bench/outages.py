@@ -53,6 +53,18 @@ def _move(stage: DemoCluster) -> str:
     return there
 
 
+def _delete(stage: DemoCluster) -> str:
+    name = name_of(stage.active_pod())
+    stage.delete_pod(name)
+    return name
+
+
+def _renew_pod(stage: DemoCluster) -> None:
+    """So that its next crash is its first."""
+    _move(stage)
+    stage.wait(stage.quiet, _PATIENCE_S, stage.calm)
+
+
 def _kill(stage: DemoCluster) -> str:
     name = name_of(stage.active_pod())
     stage.sandbox.kill_container(name)
@@ -148,6 +160,8 @@ def _compare(stage: DemoCluster, _hit: str = "") -> None:
 
 CASES = {
     "move": Case(_move),
+    "pod-deleted": Case(_delete),
+    "first-crash": Case(_kill, before=_renew_pod),
     "second-crash": Case(_kill, before=_kill_and_await, rest_s=_CRASH_LOOP_S),
     "host": Case(_crash, _start, at_rest=True),
     "host-of-master": Case(_crash, _start, application=REPLICATED, at_rest=True),

@@ -117,6 +117,11 @@ def why_held(ctx: ActionContext, volume: Volume, node: str) -> str:
     return f"the kubelet of {node} has not reported yet that {volume.pv} is unmounted (status.volumesInUse)"
 
 
+def dead_mount(ctx: ActionContext, volume: Volume) -> str:
+    """What is said of a disk that was taken from this node, of which a mount is left there."""
+    return f"{volume.pv} is not attached to {ctx.node}, but still mounted there, says the hamgrd on it"
+
+
 def why_not_gone(ctx: ActionContext, pod: Obj, volumes: Sequence[str]) -> str:
     """Why it is not proved that nothing of a pod without an object runs on its node any more; empty: it is proved.
 

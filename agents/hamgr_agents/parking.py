@@ -16,7 +16,7 @@ from hamgr.kube.volumes import (
     note_not_attached,
     written_sources,
 )
-from hamgr_agents.observation import access, ask_for, look_up, volume_behind
+from hamgr_agents.observation import access, ask_for, dead_mount, look_up, volume_behind
 
 _OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does not fit
 
@@ -61,7 +61,7 @@ def let_it_wait(ctx: ActionContext, wanted: Obj) -> str:
         may_be_mounted = not {volume.unique_name, volume.released_mark}.isdisjoint(in_use(node))
         unmounted = ctx.unmounted(ctx.node, volume) if may_be_mounted else None
         if unmounted is False:
-            return f"{volume.pv} is not attached to {ctx.node}, but still mounted there, says the hamgrd on it"
+            return dead_mount(ctx, volume)
         (note_let_go if unmounted else note_not_attached)(kube, node, volume)
     return ""
 

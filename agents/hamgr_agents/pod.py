@@ -286,7 +286,8 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, f"a pod {name} exists that is not this resource's: delete it first")
         judged = judge_pod(pod)
         if judged.state is PodState.TERMINATING:
-            return _left_to_kubelet(ctx, f"an earlier pod {name} is still being stopped", anyway=begun.last_resort)
+            why = f"an earlier pod {name} is still being stopped"  # the watch tells of its end
+            return _left_to_kubelet(ctx, why, self.recheck_s, anyway=begun.last_resort)
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
             # Without more room another one would fare no better here.
             return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
@@ -742,10 +743,12 @@ class PodAgent(Agent):
         return seen
 
 
-def _left_to_kubelet(ctx: ActionContext, why: str, *, anyway: bool = False) -> ActionResult | Due:
+def _left_to_kubelet(
+    ctx: ActionContext, why: str, again_s: float = _ASK_NODE_S, *, anyway: bool = False
+) -> ActionResult | Due:
     """Wait for a kubelet to be done with an earlier pod; a failure where it does not work, unless `anyway`."""
     hopeless = "" if anyway else no_kubelet(ctx)
-    return ActionResult(Ocf.ERR_GENERIC, f"{why}, and {hopeless}") if hopeless else Due(why, _ASK_NODE_S)
+    return ActionResult(Ocf.ERR_GENERIC, f"{why}, and {hopeless}") if hopeless else Due(why, again_s)
 
 
 def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None) -> None:

@@ -66,6 +66,7 @@ from hamgr_agents.observation import (
     access,
     ask_for,
     clearing,
+    dead_mount,
     look_up,
     no_kubelet,
     settle,
@@ -357,7 +358,7 @@ class VolumeAgent(Agent):
             return why_held(ctx, volume, ctx.node)
         # A kubelet also lists what it is about to mount, for a parked pod say: only the hamgrd there knows which it is.
         if volume.unique_name in used and ctx.unmounted(ctx.node, volume) is False:
-            return f"{volume.pv} is not attached to {ctx.node}, but still mounted there, says the hamgrd on it"
+            return dead_mount(ctx, volume)
         return ""
 
     def _tell_kubelet(self, ctx: ActionContext, volume: Volume) -> ActionResult | str:

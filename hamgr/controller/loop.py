@@ -158,7 +158,8 @@ class Controller:
             self._busy_at = self._deps.clock()
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
             self._busy_at = self._deps.clock()
-            if self._others_are_freer() and not self._misses_a_member():
+            others = self._others()
+            if self._are_freer(others) and not self._misses_one_of(others):
                 session.say_why_it_ends("less depends on another node, which had better lead")
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
@@ -231,17 +232,17 @@ class Controller:
         self._cannot_manage |= others
         return bool(new)
 
-    def _others_are_freer(self) -> bool:
-        """Whether the daemon of another node had better lead."""
+    def _are_freer(self, others: set[str]) -> bool:
+        """Whether the daemon of one of these nodes had better lead."""
         if self._deps.cache is None or self._deps.cache.seen_for_s(POD) < _REST_S:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
-        return has_freer(self._settings.node, self._others(), pods)
+        return has_freer(self._settings.node, others, pods)
 
-    def _misses_a_member(self) -> bool:
+    def _misses_one_of(self, others: set[str]) -> bool:
         """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""
         notice = self._deps.notice
-        return notice is not None and any(map(notice.suspects, self._others()))
+        return notice is not None and any(map(notice.suspects, others))
 
     def _alone(self) -> bool:
         """Whether no other daemon could lead instead: then a blind leader is better than none."""
@@ -267,7 +268,7 @@ class Controller:
         if (giving_way and not self._alone()) or (self._blind() and self._others_see()):
             return
         self._campaigned_at = self._deps.clock()
-        if vacant and self._others_are_freer():
+        if vacant and self._are_freer(self._others()):
             return  # until it is due again: they are faster then
         token = self._leadership.campaign()
         if token is None:

@@ -193,8 +193,8 @@ class Parking:
         self._cleared = run.number
         # After a cleanup nothing is on record of what serves, until its probe has answered.
         probed = {action.resource for action in run.transition.actions if is_probe(action)}
-        serving = {instance_of(pod) for pod in self._cache.list(POD, labels=self._labels) if _serves(pod)}
-        stay, moved, active = run.planned, run.resources_to_move(), self._active() | (probed & serving)
+        serving = {resource for resource in probed if any(map(_serves, self._pods(resource, self._cache)))}
+        stay, moved, active = run.planned, run.resources_to_move(), self._active() | serving
         for pod in self._parked():
             resource = instance_of(pod)
             if name_of(pod) not in stay and (resource in moved or resource not in active):
