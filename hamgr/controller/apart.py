@@ -51,7 +51,7 @@ class Answers:
     """What the scheduler says towards one decision, while the loop goes on with requests and lost nodes.
 
     An answer is given only to a question that equals the one it was worked out for. So whatever has changed meanwhile,
-    nothing is decided by what was before. Used by the control thread alone, but for `awaited`.
+    nothing is decided by what was before. Used by the control thread alone.
     """
 
     def __init__(self, submit: Submit, clock: Callable[[], float], time: Callable[[], datetime]) -> None:

@@ -69,7 +69,6 @@ def assemble(
         past.snapshots[HOSTS],
         deps.notice,
     )
-    answers = Answers(submit, deps.clock, cluster.time)
     peers = Peers(deps.cache, deps.executor_deps.cluster, deps.now)
     executor = Executor(
         deps.registry,
@@ -85,7 +84,7 @@ def assemble(
         workers=settings.workers,
         clock=deps.clock,
         may_act=leadership.valid,
-        may_begin=lambda: not (is_busy() or answers.awaited),
+        may_begin=lambda: not is_busy(),
     )
     return Parts(
         settings=settings,
@@ -94,7 +93,7 @@ def assemble(
         cluster_state=cluster_state,
         cluster=cluster,
         transitions=Transitions(),
-        answers=answers,
+        answers=Answers(submit, deps.clock, cluster.time),
         observations=observations,
         executor=executor,
         peers=peers,

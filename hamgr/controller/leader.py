@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
+from functools import partial
 from typing import Any
 
 import structlog
@@ -86,7 +87,9 @@ class Leader:
         self._peers = parts.peers
         self._executor = parts.executor
         self._me = parts.settings.node
+        self._answers = parts.answers
         self._postponed: list[Effect] = []
+        self._put_off: list[Callable[[], None]] = []
         self._clock, self._now = parts.clock, parts.now
         self.fences, self.targets, self.disks = fences, targets, disks
         self.node_monitor = NodeMonitor(parts, fences, settled)
@@ -121,6 +124,7 @@ class Leader:
 
     def configure(self, file: ClusterFile) -> None:
         """Take over an applied cluster file."""
+        self.catch_up()
         first = self._cluster.configuration is None
         if not first:
             self.start_records.complete()
@@ -142,13 +146,31 @@ class Leader:
         self.node_monitor.ask_witnesses()
 
     def operation_ended(self, result: OpResult) -> None:
-        """Record an action's result and go on with the transition, or leave it."""
+        """Record an action's result and go on with the transition, or leave it; see `catch_up`."""
+        self._put_off.append(partial(self._take_result, result))
+        if not self._answers.awaited:
+            self.catch_up()
+
+    def _take_result(self, result: OpResult) -> None:
         self._results.take(result)
         self._awaited.take(result)
 
     def fence_changed(self, record: FenceRecord) -> None:
-        """Take a fence's progress; a node that was fenced is down with nothing on it."""
-        self._fence_progress.take(record)
+        """Take a fence's progress, as a result is; a node that was fenced is down with nothing on it."""
+        self._put_off.append(partial(self._fence_progress.take, record))
+        if not self._answers.awaited:
+            self.catch_up()
+
+    @property
+    def has_put_off(self) -> bool:
+        """Whether there is anything for `catch_up`."""
+        return bool(self._put_off)
+
+    def catch_up(self) -> None:
+        """Take the results that came while the scheduler worked: they come by the dozen, and each would have made its
+        answer void. Nothing else that changes the records may pass them: no order, no cluster file, no lost node."""
+        while self._put_off:
+            self._put_off.pop(0)()
 
     def audit(self, pods: Iterable[Mapping[str, Any]]) -> None:
         """Hold all pods of ours against the records; what should not run is ended, or adopted."""
@@ -191,6 +213,8 @@ class Leader:
         """Judge the nodes, ask the scheduler if something has changed, and go on with the transition, on paper: nothing
         is written and nothing begins. What is asked meanwhile (whether a node is back, a device works) changes nothing.
         """
+        if not self._answers.awaited:
+            self.catch_up()
         self._judge_nodes()
         if self._cluster.configuration is None or self._cluster_state.is_behind:
             return Ready(self._cluster_state.unwritten)
@@ -243,7 +267,11 @@ class Leader:
     def _judge_nodes(self) -> None:
         if self._cluster.configuration is None:
             return
-        for node, (before, now) in self.node_monitor.judge(self._cluster.nodes).items():
+        changes = self.node_monitor.judge(self._cluster.nodes)
+        if changes and self._put_off:
+            self.catch_up()
+            changes = self.node_monitor.judge(self._cluster.nodes)
+        for node, (before, now) in changes.items():
             self._take_membership(node, before, now)
 
     def _take_membership(self, node: str, before: MembershipState, now: MembershipState) -> None:

@@ -129,7 +129,7 @@ class LeaderSession:
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
-        self._put_off: list[Event] = []
+        self._has_decided = False  # in this round, after it had to wait for the scheduler
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
         self._stirred = True  # whether anything may have changed the records since
@@ -207,7 +207,7 @@ class LeaderSession:
     @property
     def idle(self) -> bool:
         """Nothing is under way, and nothing has to be decided."""
-        decided = self._parts.transitions.idle and self._requests.idle
+        decided = self._parts.transitions.idle and self._requests.idle and not self._leader.has_put_off
         return self._background.stamping.done and decided and not self.fences_under_way
 
     @property
@@ -221,12 +221,11 @@ class LeaderSession:
 
         However many there are, and however long each takes, the leadership is renewed in between.
         """
-        was_awaited = self._parts.answers.awaited
-        events, self._put_off = (*self._put_off, *events), []
+        answers = self._parts.answers
+        was_deciding = answers.awaited or self._leader.has_put_off
+        if not answers.awaited:
+            self._leader.catch_up()
         for event in events:
-            if was_awaited and isinstance(event, OperationEnded | FenceChanged):
-                self._put_off.append(event)  # they come by the dozen, and each would make the answer void
-                continue
             self._take(event)
             self._leadership.keep()
             self._stirred = True
@@ -239,9 +238,10 @@ class LeaderSession:
             self._leader.advance()
         elif self._parts.cluster.configuration is not None:
             self._leader.node_monitor.ask_witnesses()
-        if was_awaited and not self._parts.answers.awaited:
-            self.let_actions_begin()
-            self._wake()
+        self._has_decided = was_deciding and not answers.awaited
+        if self._has_decided:
+            self._stirred = True
+            self._wake()  # for what was put off
 
     def let_actions_begin(self) -> None:
         """Those that have waited for a busy loop."""
@@ -252,13 +252,11 @@ class LeaderSession:
 
         news: whether anything has happened in this round.
         """
-        if self._parts.answers.awaited:
-            return  # they would take the processor from it
         courtesies = (
             self._parking.clear_the_way,
             self._parking.advance,
             self._disk_care.advance,
-            lambda: self._reporter.publish(news=news or bool(self._parts.transitions.all)),
+            lambda: self._reporter.publish(news=news or self._has_decided or bool(self._parts.transitions.all)),
         )
         try:
             for courtesy in courtesies:

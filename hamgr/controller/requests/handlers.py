@@ -112,6 +112,7 @@ class RequestHandlers:
         leadership: Leadership | None = None,
     ) -> None:
         self._parts = parts
+        self._catch_up = leader.catch_up
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -170,6 +171,8 @@ class RequestHandlers:
         if self._cluster.configuration is None and not isinstance(order, api.CheckDisks):
             raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
+        if not order.only_asks:
+            self._catch_up()
         answer = self._handlers[type(order)](order, request.by)
         if not order.only_asks:
             text = f"{request.by} ordered: {order.told()}"

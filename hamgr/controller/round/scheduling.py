@@ -97,6 +97,7 @@ class Scheduling:
         try:
             transition, limits = self._last_answer()
         except NotYet:
+            self._standby_preference.take_back()
             self._transitions.stay_wanted()
             raise
         except Exception:  # the next leader would fare no better: go on watching, ask again when something is new
@@ -137,6 +138,7 @@ class Scheduling:
     def _settle(self) -> str:
         """Why the scheduler was asked; that is settled now."""
         self._answers.forget()
+        self._standby_preference.settle()
         return self._transitions.take_reasons()
 
     def _last_answer(self) -> tuple[Transition, Limits]:

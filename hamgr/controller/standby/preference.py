@@ -33,6 +33,7 @@ class StandbyPreference:
         self._answers = answers
         self._standby_of = standby_of
         self._failed: list[tuple[str, str]] = []  # resource and node
+        self._drawn: dict[str, str] = {}  # resource: standby's node, for the decision that is being made
 
     def note_failure(self, resource: str, node: str) -> None:
         """An instance has failed; see `draw_the_failed`."""
@@ -43,8 +44,18 @@ class StandbyPreference:
         where it would cost the standby besides. Unless it would be moved back from there, which costs a second outage.
 
         For all of them at once: when a node is drained, there are as many as it has pods. Raises NotYet."""
-        self._draw([each for each in self._failed if self._may_go(*each)], self._staying_apart)
+        self._drawn |= self._draw([each for each in self._failed if self._may_go(*each)], self._staying_apart)
+
+    def take_back(self) -> None:
+        """The decision is put off: by then a lost node may be back, and what serves there must not be drawn away."""
+        while self._drawn:
+            resource, node = self._drawn.popitem()
+            self._cluster_state.update(node, partial(preference_rule.unmark, resource=resource))
+
+    def settle(self) -> None:
+        """The decision is made: its marks stay."""
         self._failed.clear()
+        self._drawn.clear()
 
     def prefer_standby(self, resource: str, node: str) -> None:
         """The same for an instance that is about to be fenced, here and now: the fence goes by where it will start."""
@@ -66,13 +77,19 @@ class StandbyPreference:
         back since then, with nothing on it yet, may be the better one before anything could get warm there."""
         fenced = {action.node for action in transition.actions if action.task == "stonith"}
         starts = [(action.resource, action.node) for action in transition.actions if action.task == "start"]
-        return bool(fenced) and self._draw(starts, self._staying_apart, fenced)
+        drawn = self._draw(starts, self._staying_apart, fenced) if fenced else {}
+        self._drawn |= drawn
+        return bool(drawn)
 
     def _staying_apart(self, cib: Cib, drawn: Mapping[str, str]) -> set[str]:
         return self._answers.of(preference_rule.staying, cib, drawn)
 
-    def _draw(self, resources: Iterable[tuple[str, str]], staying: _Staying, down: Collection[str] = ()) -> bool:
-        """resources: each with the node where it would start otherwise. down: where nothing can start."""
+    def _draw(
+        self, resources: Iterable[tuple[str, str]], staying: _Staying, down: Collection[str] = ()
+    ) -> dict[str, str]:
+        """Those that are drawn, with their standbys' nodes.
+
+        resources: each with the node where it would start otherwise. down: where nothing can start."""
         before: dict[str, NodeState] = {}
         drawn: dict[str, str] = {}
         for resource, node in resources:
@@ -86,7 +103,7 @@ class StandbyPreference:
             drawn[resource] = waiting
             self._cluster_state.set_state(preference_rule.mark(state, resource))
         if not drawn:
-            return False
+            return {}
         stay: set[str] = set()
         try:
             stay = staying(self._cluster.cib(), drawn)
@@ -98,7 +115,7 @@ class StandbyPreference:
             for node, state in before.items():
                 marked = [resource for resource in sorted(stay) if drawn[resource] == node]
                 self._cluster_state.set_state(reduce(preference_rule.mark, marked, state))
-        return bool(stay)
+        return {resource: drawn[resource] for resource in stay}
 
     def forget_standbys(self, resource: str = "") -> None:
         """The standby that drew a resource (or any has, without one) must not draw it a second time, later on."""

@@ -9,6 +9,10 @@ from fixtures.leader_world import NODES, World
 
 from hamgr.controller.apart import Apart
 from hamgr.controller.placement import preference_rule
+from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
+from hamgr.store.requests import Request
 
 
 def asking() -> tuple[World, str]:
@@ -107,6 +111,64 @@ def test_no_standby_is_marked_before_it_is_known_that_it_would_keep_the_database
     assert not preference_rule.is_marked(world.cluster_state.state(standby))
     world.settle()
     assert world.where("db") == [standby]
+
+
+@pytest.mark.parametrize("which", [0, 1])
+@pytest.mark.parametrize("answers", [1, 2])
+def test_what_serves_on_a_node_that_is_back_meanwhile_is_not_drawn_to_its_standby(which: int, answers: int) -> None:
+    world, node = asking()
+    standby = [name for name in NODES if name != node][which]
+    world.standby_of = lambda resource: standby if resource == "db" else ""
+    for _ in range(answers):
+        world.answer()
+        world.advance()
+    if not world.fencer.running:  # else it was to start there anyway, and one answer was enough
+        world.join(node)
+        world.settle()
+        assert (world.where("db"), world.fences) == ([node], {})
+
+
+def test_results_that_come_meanwhile_do_not_make_the_answer_void_and_are_taken_after_it() -> None:
+    world, node = asking()
+    other = next(op for op in world.executor.monitors.values() if op.node != node)
+    world.report(other, 7)
+    world.answer()
+    world.advance()
+    assert world.fencer.running
+    assert not failed(world)
+    world.advance()
+    assert failed(world)
+
+
+def failed(world: World) -> bool:
+    return any(name.startswith("fail-count") for state in world.cluster.cib().node_states for name in state.attributes)
+
+
+def test_a_result_from_before_a_node_was_lost_is_not_recorded_after_that() -> None:
+    world, node = World.serving()
+    world.slow = True
+    order(world, "priority", "1")
+    world.advance()
+    monitor = next(op for op in world.executor.monitors.values() if op.name == "db")
+    world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes={"master-db": "100"}))
+    world.lose(node)
+    while not world.fencer.running:
+        world.advance()
+        world.answer()
+    world.advance()
+    assert "master-db" not in world.cluster_state.state(node).attributes
+
+
+def test_who_orders_a_fence_anew_is_not_told_of_the_one_that_has_just_failed() -> None:
+    world, node = World.serving()
+    world.slow = True
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    request = Request("1", "fence", {"target": node, "anyway": True}, "me", "")
+    first = handlers.carry_out(request)
+    world.advance()
+    world.fenced(*world.fencer.running.values(), succeeded=False)
+    assert handlers.carry_out(request) != first
+    assert world.fencer.running
 
 
 def test_pods_that_fail_together_cost_one_question_about_their_standbys(monkeypatch: pytest.MonkeyPatch) -> None:
