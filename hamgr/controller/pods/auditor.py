@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
 from hamgr.cib import history
-from hamgr.cib.model import Started
+from hamgr.cib.model import NodeState, Started
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
@@ -23,6 +24,27 @@ class Ending(Protocol):
     """Deletes a pod gracefully beside the control loop."""
 
     def __call__(self, name: str, namespace: str, uid: str) -> None: ...
+
+
+@dataclass(frozen=True, slots=True)
+class _Recorded:
+    """What the records of one node say. expected, down: as in `Known`. homes: resource and namespace of what may run."""
+
+    state: NodeState
+    expected: set[tuple[str, str]] = field(default_factory=set)
+    down: set[tuple[str, str]] = field(default_factory=set)
+    homes: set[tuple[str, str]] = field(default_factory=set)
+
+    @classmethod
+    def of(cls, state: NodeState) -> _Recorded:
+        found = cls(state)
+        for entry in state.resources:
+            if entry.ops:  # else it is to be looked for
+                (found.expected if history.is_active(entry) else found.down).add((entry.id, state.name))
+            if history.may_run(entry):
+                params = {} if entry.started is None else entry.started.params
+                found.homes.add((entry.id, params.get("namespace") or "default"))
+        return found
 
 
 class Auditor:
@@ -43,6 +65,7 @@ class Auditor:
         self._since: dict[tuple[str, str], float] = {}  # (UID, kind)
         self._acted: dict[tuple[str, str], float] = {}
         self._present: tuple[Finding, ...] = ()
+        self._recorded: dict[str, _Recorded] = {}  # by node
         self._homes_of: tuple[Configured | None, dict[str, frozenset[str]]] = (None, {})
 
     @property
@@ -65,17 +88,13 @@ class Auditor:
         expected: set[tuple[str, str]] = set()
         down: set[tuple[str, str]] = set()
         homes = dict(self._homes(self._cluster.configured))
-        for state in (self._cluster_state.state(node) for node in self._cluster_state.memberships):
-            for entry in state.resources:
-                resource = entry.id
-                active = history.is_active(entry)
-                if entry.ops:  # else it is to be looked for
-                    (expected if active else down).add((resource, state.name))
-                if history.may_run(entry):
-                    params = {} if entry.started is None else entry.started.params
-                    home = params.get("namespace") or "default"
-                    if home not in homes.get(resource, ()):
-                        homes[resource] = homes.get(resource, frozenset()) | {home}
+        self._recorded = {node: self._recorded_of(node) for node in self._cluster_state.memberships}
+        for recorded in self._recorded.values():
+            expected |= recorded.expected
+            down |= recorded.down
+            for resource, home in recorded.homes:
+                if home not in homes.get(resource, ()):
+                    homes[resource] = homes.get(resource, frozenset()) | {home}
         expected = expected.union(*(run.being_started() for run in self._transitions.all))
         memberships = dict.fromkeys(self._cluster.nodes, MembershipState.UNSEEN) | self._cluster_state.memberships
         fences = [self._fences.last_of(node) for node in memberships]
@@ -90,6 +109,11 @@ class Auditor:
             frozenset(record.target.node for record in self._fences.running),
             self._cluster.namespaces,
         )
+
+    def _recorded_of(self, node: str) -> _Recorded:
+        """In a failover pods change five times a second, and the records of most nodes not at all."""
+        state, before = self._cluster_state.state(node), self._recorded.get(node)
+        return before if before is not None and before.state is state else _Recorded.of(state)
 
     def _homes(self, configured: Configured) -> Mapping[str, frozenset[str]]:
         """The namespace of each configured resource."""
