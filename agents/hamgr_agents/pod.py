@@ -153,6 +153,8 @@ ACTIONS = (
     Action("meta-data", timeout_s=5),
 )
 
+_ANY_REVISION = {"resourceVersion": "", "managedFields": None}  # what a report of the status changes besides
+
 
 @dataclass
 class _Begun:
@@ -398,8 +400,16 @@ class PodAgent(Agent):
         return f"pod {name} has just been created"
 
     def _adopt(self, ctx: ActionContext, pod: Obj) -> None:
-        """Make the parked pod the real one; the precondition keeps a late call from touching another pod."""
-        _annotate(ctx, pod, ANNOTATION_PARKED, None)
+        """Make the parked pod the real one; the precondition keeps a late call from touching another pod.
+
+        Its kubelet reports on it just then, as a rule: that is no reason to list all pods again."""
+        try:
+            _annotate(ctx, pod, ANNOTATION_PARKED, None)
+        except Conflict:
+            fresh = find(access(ctx).kube, name_of(pod), ctx.text("namespace"))
+            if fresh is None or fresh["metadata"] | _ANY_REVISION != pod["metadata"] | _ANY_REVISION or ctx.over():
+                raise
+            _annotate(ctx, fresh, ANNOTATION_PARKED, None)
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
         """Whether a start ends when the application answers, though the pod's readiness probe has not said so yet."""

@@ -28,7 +28,7 @@ class Ending(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class _Recorded:
-    """What the records of one node say. expected, down: as in `Known`. homes: resource and namespace of what may run."""
+    """What a node's records say. expected, down: as in `Known`. homes: resource and namespace of what may run."""
 
     state: NodeState
     expected: set[tuple[str, str]] = field(default_factory=set)
