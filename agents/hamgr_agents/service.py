@@ -49,6 +49,7 @@ from hamgr.kube.services import (
     find_service,
     is_ours_to_lead,
     lead_to,
+    leads_to,
     left_over,
     selector_for,
     selects,
@@ -282,15 +283,21 @@ class ServiceAgent(Agent):
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)
             return ActionResult(Ocf.DEGRADED, _told_left(namespace, ctx.text("service"), left))
+        if is_ours_to_lead(service) and not leads_to(self._known_slices(ctx), service, pod):
+            self._lead_if_active(ctx, name)
         shown = _shows(self._known_endpoints(ctx), uid_of(pod))
         if shown or _shows(endpoints(access(ctx).kube, namespace, ctx.text("service")), uid_of(pod)):
             with self._lock:
                 self._lagging.pop((ctx.name, ctx.node), None)
             return ActionResult(Ocf.OK)
-        if _is_active(ask_for(ctx, POD, name, namespace)):  # a fence may just have led the clients away
-            self._lead(ctx, pod)
+        self._lead_if_active(ctx, name)
         why = f"pod {name} is ready and active, but not among the endpoints of {namespace}/{ctx.text('service')} yet"
         return self._behind(ctx, why, "does Kubernetes' controller manager work?")
+
+    def _lead_if_active(self, ctx: ActionContext, name: str) -> None:
+        """By the pod as it is now: a fence may just have led the clients away."""
+        if _is_active(pod := ask_for(ctx, POD, name, ctx.text("namespace"))):
+            self._lead(ctx, pod)
 
     def _behind(self, ctx: ActionContext, why: str, advice: str) -> ActionResult:
         """Of endpoints that do not show a pod that serves and is active: degraded once that has lasted."""

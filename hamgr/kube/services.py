@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import zip_longest
@@ -144,12 +144,30 @@ def lead_to(kube: Kube, service: Mapping[str, Any], pod: Mapping[str, Any] | Non
 
     Raises Conflict (the endpoints have changed since they were read), AlreadyExists, Forbidden.
     """
+    for part, wanted in _slices_for(service, pod):
+        _lead_slice(kube, service, part, wanted)
+
+
+def leads_to(slices: Iterable[Obj], service: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+    """Whether these have the addresses and ports that `lead_to` would give them now: a pod gets another address when
+    its kubelet makes its sandbox anew, and a Service may be edited. slices: those of its namespace."""
+    known = {name_of(part): part for part in slices}
+    return all(_way(known.get(name, {})) == _way(wanted) for name, wanted in _slices_for(service, pod))
+
+
+def _way(part: Mapping[str, Any]) -> set[tuple[str, str, int, str]]:
+    addresses = [address for endpoint in part.get("endpoints") or [] for address in endpoint.get("addresses") or []]
+    ports = part.get("ports") or []
+    return {(to, port.get("name") or "", port.get("port"), port.get("protocol")) for to in addresses for port in ports}
+
+
+def _slices_for(service: Mapping[str, Any], pod: Mapping[str, Any] | None) -> Iterator[tuple[str, dict[str, Any]]]:
+    """The name of each EndpointSlice of ours, and what is to be in it: one has addresses of one family."""
     families = (service.get("spec") or {}).get("ipFamilies") or ["IPv4", "IPv6"]
     addresses = [] if pod is None else [address for address in addresses_of(pod) if _family(address) in families]
     name = f"{name_of(service)}-hamgr"
-    for part, address in zip_longest((name, f"{name}-2"), addresses):  # a slice has addresses of one family
-        wanted = {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)
-        _lead_slice(kube, service, part, wanted)
+    for part, address in zip_longest((name, f"{name}-2"), addresses):
+        yield part, {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)
 
 
 def lead_away(kube: Kube, namespace: str, uids: Collection[str]) -> None:

@@ -16,6 +16,10 @@ from hamgr_sandbox import plane, processes
 
 from hamgr.api.status import CRITICAL
 from hamgr.fencer.records import Outcome
+from hamgr.kube.connection import KubeConfig
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import ENDPOINT_SLICE, SERVICE, uid_of
+from hamgr.kube.services import left_over
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 
@@ -144,3 +148,29 @@ def test_a_full_disk_stops_an_application_and_moves_nothing(live: LiveCluster) -
     with live.writing("room"):
         live.await_whole()
     assert len(live.fences()) == fences
+
+
+def test_clients_of_a_service_without_selector_need_neither_api_server_nor_controller_manager(
+    live: LiveCluster,
+) -> None:
+    """The last in this file: the Service stays so."""
+    with contextlib.closing(Kube(KubeConfig(kubeconfig=live.sandbox.kubeconfig))) as kube:
+        kube.patch_merge(SERVICE.path("kv", "default"), {"spec": {"selector": None}})
+        for name in left_over(kube.list(ENDPOINT_SLICE.collection("default")).items, "default", "kv"):
+            path = ENDPOINT_SLICE.path(name, "default")
+            kube.delete(path, uid=uid_of(kube.get(path)), grace=0)
+    live.await_whole()
+    host = live.host()
+    with live.writing("own") as writer:
+        live.sandbox.kill_program("controllers", stay_down=True)
+        try:
+            live.sandbox.crash(host)
+            live.wait(lambda: live.moved_from(host))
+            live.await_more(writer)
+            live.sandbox.kill_program("apiserver", stay_down=True)
+            with contextlib.closing(live.connect()) as session:
+                assert promised(session, "without", "either")
+        finally:
+            for name in ("apiserver", "controllers", host):
+                live.sandbox.start(name)
+        live.await_whole()

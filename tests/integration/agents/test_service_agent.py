@@ -102,6 +102,27 @@ def test_of_a_service_without_a_selector_the_endpoints_are_made_here(world: Scri
     assert endpoints(world.kube, "default", "db") == []
 
 
+def test_endpoints_that_are_made_here_follow_the_pods_address_and_the_services_port(
+    world: ScriptedCluster, context: Context
+) -> None:
+    """A kubelet that makes a pod's sandbox anew gives it another address, under the same UID."""
+    world.kube.post(SERVICE.collection("default"), {"metadata": {"name": "db"}, "spec": {"ports": [{"port": 3306}]}})
+    world.script.no_endpoints = True
+    add_pod(world, "n1")
+    assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+
+    def leads_to() -> tuple[list[str], int]:
+        assert AGENT.perform("monitor", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+        made = world.kube.get(ENDPOINT_SLICE.path("db-hamgr", "default"))
+        return made["endpoints"][0]["addresses"], made["ports"][0]["port"]
+
+    status = {"podIP": "10.9.9.9", "podIPs": [{"ip": "10.9.9.9"}]}
+    world.kube.patch_merge(POD.path("db-n1", "default") + "/status", {"status": status})
+    wait_until(lambda: leads_to() == (["10.9.9.9"], 3306))
+    world.kube.patch_merge(SERVICE.path("db", "default"), {"spec": {"ports": [{"port": 3306, "targetPort": 3307}]}})
+    wait_until(lambda: leads_to() == (["10.9.9.9"], 3307))
+
+
 def test_what_is_left_of_a_selector_is_told_before_clients_follow_it(world: ScriptedCluster, context: Context) -> None:
     """Kubernetes keeps the EndpointSlices that it has made, as they are: after a move clients are sent to both pods."""
     add_service(world, SELECTOR)
