@@ -51,6 +51,7 @@ class NodeView:
     left: its hamgrd said goodbye since it was last a member (a clean stop).
     cleared: the fencer has seen a fenced node come back clean: restarted, or rid of the fenced pods and volumes.
     ready: Kubernetes' Ready condition; None when there is no such Node object.
+    unknown: that condition is `Unknown`: the node controller's word, not the kubelet's.
     lease_age_s: seconds since the node's Lease was last *seen to change*, by our monotonic clock; None without one.
     answers: the kubelet's own port has answered us just now. silent_s: for how long each dial of that port has met
         silence; None when it has not, or was not dialed, which is done only once the Lease is late.
@@ -65,6 +66,7 @@ class NodeView:
     left: bool = False
     cleared: bool = False
     ready: bool | None = None
+    unknown: bool = False
     lease_age_s: float | None = None
     answers: bool = False
     silent_s: float | None = None
@@ -105,7 +107,7 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
             if not limits.settled or view.unasked:
                 return MembershipState.MEMBER
             # Its hamgrd alone is gone. Whoever has promised to stop its instances then does so by now.
-            only_hamgrd = view.answers and alive and not view.promised
+            only_hamgrd = view.answers and not _silent(view, limits) and not view.promised
             return MembershipState.KUBELET if only_hamgrd else MembershipState.LOST
         case MembershipState.KUBELET:
             return (
@@ -134,10 +136,12 @@ def _alive(view: NodeView, limits: Limits) -> bool:
 def _silent(view: NodeView, limits: Limits) -> bool:
     """Whether a node's kubelet does not work, as far as we could have seen otherwise.
 
-    After an outage of the API server the Leases of all nodes are old, and none of them had a chance to renew it.
+    After an outage of the API server the Leases of all nodes are old, and none of them had a chance to renew it. Nor
+    had they to contradict a node controller that has given them up for that.
     """
     age_s = None if view.lease_age_s is None else min(view.lease_age_s, limits.seen_for_s)
-    return not _alive(replace(view, lease_age_s=age_s), limits)
+    too_soon = view.unknown and age_s is not None and age_s < limits.lease_age_s
+    return not _alive(replace(view, lease_age_s=age_s, ready=too_soon or view.ready), limits)
 
 
 def _only_our_view(view: NodeView) -> bool:

@@ -86,7 +86,11 @@ def test_a_lost_node_comes_back_as_a_member_or_when_its_kubelet_was_heard_of_sin
         (SILENT, 25.0, MembershipState.LOST),
         (NodeView(ready=True, lease_age_s=30.0, silent_s=9.0), 11.0, MembershipState.KUBELET),
         (NodeView(ready=True, lease_age_s=30.0, silent_s=9.0), 12.0, MembershipState.LOST),
-        (NodeView(ready=False, lease_age_s=30.0), 1.0, MembershipState.LOST),  # Kubernetes' own verdict counts
+        (NodeView(ready=False, lease_age_s=30.0), 1.0, MembershipState.LOST),  # its kubelet's own word counts
+        (NodeView(ready=False, unknown=True, lease_age_s=70.0), 1.0, MembershipState.KUBELET),  # not the controller's
+        (NodeView(ready=False, unknown=True, lease_age_s=0.2), 60.0, MembershipState.KUBELET),
+        (NodeView(ready=False, unknown=True, lease_age_s=70.0, silent_s=9.0), 12.0, MembershipState.LOST),
+        (NodeView(ready=False, unknown=True, lease_age_s=70.0, answers=True), 25.0, MembershipState.LOST),
     ],
 )
 def test_a_lease_that_we_could_not_have_seen_renewed_is_not_held_against_a_node(
