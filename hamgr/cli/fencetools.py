@@ -42,9 +42,11 @@ def history(ctx: click.Context, what: str, number: int, output: str) -> int:
     finally:
         store.close()
     if output != TEXT:
-        click.echo(as_document([complete(as_status(record)) for record in chosen], output))
+        click.echo(as_document([complete(as_status(record, all_proofs=True)) for record in chosen], output))
     elif chosen:
-        click.echo(fitted("\n\n".join("\n".join(render_fence(as_status(record))) for record in chosen)))
+        click.echo(
+            fitted("\n\n".join("\n".join(render_fence(as_status(record, all_proofs=True))) for record in chosen))
+        )
     else:
         click.echo(f"{what} was not fenced, as far as the history goes" if what else "nothing was fenced")
     return Exit.OK

@@ -236,7 +236,7 @@ def _status(store: Store, _since: float, made: Report) -> None:
 
 def _events(store: Store, since: float, made: Report) -> None:
     numbered = [(number, Event.from_value(value)) for number, value in read_events(store)]
-    fences = [as_status(record) for record in records_of(store.read(FENCES))]
+    fences = [as_status(record, all_proofs=True) for record in records_of(store.read(FENCES))]
     found = [one for one in incidents(numbered, fences) if seconds(one.ended) >= since]
     doc = published(store)
     made.text("incidents.txt", "\n\n".join(render_incident(one, doc, UTC) for one in reversed(found)) or "none")

@@ -22,10 +22,14 @@ PHASES: Mapping[str, str] = {
     Phase.RECOVER: "switching the node on again",
     Phase.DONE: "done: what ran there may start elsewhere",
 }
+_PROOFS_TOLD = 2
 
 
-def as_status(record: FenceRecord) -> FenceStatus:
-    """The record as `hamgr status` and `hamgr fence history` show it."""
+def as_status(record: FenceRecord, *, all_proofs: bool = False) -> FenceStatus:
+    """The record as `hamgr status` shows it. all_proofs: though a node can have fifty disks, as for the history."""
+    proofs = [proof.observed for proof in record.proofs]
+    if not all_proofs and len(proofs) > _PROOFS_TOLD:
+        proofs[_PROOFS_TOLD:] = [f"and {len(proofs) - _PROOFS_TOLD} more like it"]
     pending = record.outcome is Outcome.PENDING
     last_failure = record.tried[-1] if record.tried and record.outcome is Outcome.FAILED else None
     return FenceStatus(
@@ -40,7 +44,7 @@ def as_status(record: FenceRecord) -> FenceStatus:
         token=record.tokens[-1] if record.tokens else 0,
         started_at=_time_of_day(record.started_at),
         took_s=None if pending else round(record.ended_at - record.started_at, 3),
-        proof="; ".join(proof.observed for proof in record.proofs),
+        proof="; ".join(proofs),
         tried=len(record.tried),
         left="; ".join(str(step.data.get("waiting")) for step in record.steps if step.code == STEPPED_OVER),
         error=render(last_failure.code, last_failure.data) if last_failure else "",

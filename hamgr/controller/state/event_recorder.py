@@ -12,12 +12,10 @@ from hamgr.api.events import Event
 from hamgr.controller.state.cluster_state import WriteQueue
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
-from hamgr.fencer.records import FenceRecord, Outcome, Proof
+from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
 from hamgr.masking import READ
 from hamgr.store.eventlog import EventLog
-
-_PROOFS_TOLD = 2
 
 log = structlog.get_logger("hamgr.controller")
 
@@ -81,7 +79,7 @@ class EventRecorder:
         shown = as_status(record)
         if record.outcome is Outcome.SUCCEEDED:
             left = f"; not released in time: {shown.left}" if shown.left else ""
-            text = f"{shown.target} fenced by level {shown.level} in {shown.took_s:g} s: {_told(record.proofs)}{left}"
+            text = f"{shown.target} fenced by level {shown.level} in {shown.took_s:g} s: {shown.proof}{left}"
         elif record.outcome is Outcome.SUPERSEDED:
             text = f"the fence of {shown.target} by level {shown.level} has ended: {shown.steps[-1].detail}"
         else:
@@ -91,13 +89,6 @@ class EventRecorder:
         told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
         told |= {"by_level": shown.level, "executed_by": shown.executed_by, **_given(error=shown.error)}
         self.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)
-
-
-def _told(proofs: Sequence[Proof]) -> str:
-    """One proof as it was observed; of many the first, and how many more there are: a node can have twenty disks."""
-    more = len(proofs) - _PROOFS_TOLD
-    observed = "; ".join(proof.observed for proof in proofs[:_PROOFS_TOLD])
-    return f"{observed}; and {more} more like it" if more > 0 else observed
 
 
 def _given(**values: Any) -> dict[str, Any]:

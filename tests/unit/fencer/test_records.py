@@ -75,6 +75,12 @@ def test_status_shows_what_was_stepped_over_after_the_proof() -> None:
     assert as_status(a_full_record()).left == ""
 
 
+def test_status_tells_two_proofs_of_fifty_and_the_history_all() -> None:
+    record = replace(a_full_record(), proofs=tuple(Proof("detached", f"pv{n}", f"pv{n} is gone") for n in range(50)))
+    assert as_status(record).proof == "pv0 is gone; pv1 is gone; and 48 more like it"
+    assert as_status(record, all_proofs=True).proof.count("is gone") == 50
+
+
 def test_status_shows_the_steps_and_the_proof() -> None:
     record = replace(a_full_record(), outcome=Outcome.SUCCEEDED, started_at=10.0, ended_at=14.25)
     status = as_status(record)
