@@ -172,10 +172,19 @@ class Leader:
         while self._put_off:
             self._put_off.pop(0)()
 
+    def prepare_for_request(self, *, only_asks: bool) -> None:
+        """Have it judged by all that has happened; a mere question does not disturb the scheduler for that."""
+        if self._cluster.configuration is not None and not (only_asks and self._answers.awaited):
+            self.catch_up()
+            self._publish_peers()
+
     def audit(self, pods: Iterable[Mapping[str, Any]]) -> None:
-        """Hold all pods of ours against the records; what should not run is ended, or adopted."""
-        if self._cluster.configuration is None:
+        """Hold all pods of ours against the records; what should not run is ended, or adopted.
+
+        Not while the scheduler works: a standby that Kubernetes has started is on no record before its answer."""
+        if self._cluster.configuration is None or self._answers.awaited:
             return
+        self.catch_up()
         labelled = list(pods)
         if why := self.auditor.look(labelled):
             self._transitions.reschedule(why)

@@ -223,8 +223,6 @@ class LeaderSession:
         """
         answers = self._parts.answers
         was_deciding = answers.awaited or self._leader.has_put_off
-        if not answers.awaited:
-            self._leader.catch_up()
         for event in events:
             self._take(event)
             self._leadership.keep()

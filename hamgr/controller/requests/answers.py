@@ -63,6 +63,7 @@ class RequestAnswers:
                 self._carry_out(request)
 
     def _carry_out(self, request: Request) -> None:
+        self._handlers.prepare(request)
         try:
             answer = self._handlers.carry_out(request)
         except Refusal as refusal:

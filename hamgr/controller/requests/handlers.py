@@ -112,7 +112,7 @@ class RequestHandlers:
         leadership: Leadership | None = None,
     ) -> None:
         self._parts = parts
-        self._catch_up = leader.catch_up
+        self._prepare = leader.prepare_for_request
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -162,6 +162,11 @@ class RequestHandlers:
             api.SetTicket: self._orders.set_ticket,
         }
 
+    def prepare(self, request: Request) -> None:
+        """Before `carry_out`. What goes wrong here is not the request's fault, and has to end the session."""
+        kind = api.KINDS.get(request.kind)
+        self._prepare(only_asks=kind is None or kind.only_asks)
+
     def carry_out(self, request: Request) -> dict[str, Any] | Inquiry:
         """Do what was asked and give the answer's body. Raises Refusal."""
         try:
@@ -171,8 +176,6 @@ class RequestHandlers:
         if self._cluster.configuration is None and not isinstance(order, api.CheckDisks):
             raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
-        if not order.only_asks:
-            self._catch_up()
         answer = self._handlers[type(order)](order, request.by)
         if not order.only_asks:
             text = f"{request.by} ordered: {order.told()}"

@@ -165,7 +165,7 @@ class Play:
 
     def somebody_fences_a_node(self) -> str:
         node = self.chance.choice(NODES)
-        self.world.leader.catch_up()
+        self.world.leader.prepare_for_request(only_asks=False)
         self.world.leader.fence_orders.fence_node(node, reason("operator", user="somebody"), "somebody")
         return f"somebody fences {node}"
 
@@ -173,7 +173,7 @@ class Play:
         if not self.world.truth:
             return "nothing runs"
         name, node = self.chance.choice(sorted(self.world.truth))
-        self.world.leader.catch_up()
+        self.world.leader.prepare_for_request(only_asks=False)
         self.world.leader.fence_orders.fence_pod(
             PodTarget("default", f"{name}-{node}", name, node), reason("operator", user="somebody"), "somebody"
         )

@@ -1015,3 +1015,22 @@ def test_monitors_that_have_waited_for_a_switchover_begin_when_it_fails(task: st
     running = {name for name, _ in world.truth if name.startswith("db:")}
     assert len(running) >= 2
     assert {op.name for op in world.executor.recurring() if op.resource == "db"} == running
+
+
+@pytest.mark.parametrize("slow", [False, True])
+def test_an_order_is_judged_by_a_promotion_that_has_just_ended(slow: bool) -> None:
+    """A new copy could be ordered for the instance that had become the master a moment before."""
+    world = SetWorld(text=TEXT)
+    world.settle()
+    replica = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
+    sets.switchover(world.parts, api.Switchover("set", replica.node), "me")
+    world.until(lambda: bool(world.ops("promote")))
+    world.slow = slow
+    world.transitions.reschedule("something else")
+    world.advance()
+    world.end(world.ops("promote")[0])
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    request = Request("1", "reseed", {"instance": replica.instance}, "me", 0.0)
+    handlers.prepare(request)
+    with pytest.raises(Refusal, match="is the promoted one"):
+        handlers.carry_out(request)

@@ -12,6 +12,8 @@ from hamgr.controller.placement import preference_rule
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
+from hamgr.fencer.reasons import reason
+from hamgr.kube.objects import ANNOTATION_PARKED, LABEL_CLUSTER, LABEL_RESOURCE
 from hamgr.store.requests import Request
 
 
@@ -163,12 +165,38 @@ def test_who_orders_a_fence_anew_is_not_told_of_the_one_that_has_just_failed() -
     world, node = World.serving()
     world.slow = True
     handlers = RequestHandlers(world.parts, world.leader, None, None)
-    request = Request("1", "fence", {"target": node, "anyway": True}, "me", "")
+    request = Request("1", "fence", {"target": node, "anyway": True}, "me", 0.0)
     first = handlers.carry_out(request)
     world.advance()
     world.fenced(*world.fencer.running.values(), succeeded=False)
+    handlers.prepare(request)
     assert handlers.carry_out(request) != first
     assert world.fencer.running
+
+
+def test_a_standby_that_kubernetes_has_started_is_no_stray_for_a_late_answer() -> None:
+    world, node = World.serving()
+    standby = next(name for name in NODES if name != node)
+    world.leader.fence_orders.fence_node(node, reason("operator", user="me"), "me")
+    world.advance()
+    world.slow, world.standby_of = True, lambda resource: standby if resource == "db" else ""
+    world.fenced(*world.fencer.running.values())
+    labels, parked = {LABEL_CLUSTER: "test", LABEL_RESOURCE: "db"}, {ANNOTATION_PARKED: "true"}
+    pod = {
+        "metadata": {
+            "name": f"db-{standby}",
+            "namespace": "default",
+            "uid": "u",
+            "labels": labels,
+            "annotations": parked,
+        },
+        "spec": {"nodeName": standby},
+        "status": {"phase": "Running", "containerStatuses": [{"name": "c", "state": {"running": {}}}]},
+    }
+    for _ in range(14):
+        world.advance()
+        world.leader.audit([pod])
+    assert world.leader.auditor.findings == ()
 
 
 def test_pods_that_fail_together_cost_one_question_about_their_standbys(monkeypatch: pytest.MonkeyPatch) -> None:
