@@ -55,6 +55,7 @@ CHANNEL_OPTIONS = (
 )
 AVOID_FAILED_S = 2.0
 PAUSE_S = 0.05
+_PEM_AGAIN_S = 1.0
 END_S = 1.0
 """How long the end of a thread that talks to etcd is waited for: a process that exits while one does may hang."""
 _TRANSIENT = (
@@ -113,9 +114,9 @@ class Connection:
         self._clock = clock
         self._on_answer = on_answer
         self._lock = threading.Lock()
-        self._credentials = _credentials(config)
-        avoid_s = AVOID_FAILED_S if len(config.addresses) > 1 else 0.0
-        self._endpoints = [Endpoint(address, self._credentials, avoid_s) for address in config.addresses]
+        self._pem, self._pem_read_at = _pem(config), clock()
+        self._credentials = _credentials(self._pem)
+        self._endpoints = _endpoints(config, self._credentials)
         self._idle: list[Any] = []
         self._streams: set[Callable[[], None]] = set()  # what ends each
         self._token: str | None = None
@@ -151,6 +152,7 @@ class Connection:
                 self._forget_token()
                 continue
             except _Transient as error:
+                self._take_renewed_certificates()
                 if self._clock() + PAUSE_S >= deadline:
                     raise self._unavailable(str(error)) from None
                 self._give_members_another_chance()
@@ -226,6 +228,8 @@ class Connection:
         except ValueError as error:
             if self._closed:
                 raise StoreClosed() from None
+            if not self._is_present(client):
+                raise _Transient("its channel was closed for new certificates") from error
             raise StoreError(f"etcd client: {error}") from error
         self._give_back(client)
         return result
@@ -242,8 +246,28 @@ class Connection:
 
     def _give_back(self, client: Any) -> None:
         with self._lock:
-            if not self._closed:
+            if not self._closed and self._is_present(client):
                 self._idle.append(client)
+
+    def _is_present(self, client: Any) -> bool:
+        return all(endpoint in self._endpoints for endpoint in client.endpoints.values())
+
+    def _take_renewed_certificates(self) -> None:
+        """After a failure: a connection outlives its certificate, and the next one needs what the files have now."""
+        with self._lock:
+            if self._closed or self._pem is None or self._clock() - self._pem_read_at < _PEM_AGAIN_S:
+                return
+            self._pem_read_at = self._clock()
+            try:
+                if (pem := _pem(self.config)) == self._pem:
+                    return
+                self._pem, self._credentials = pem, _credentials(pem)
+            except (OSError, StoreConfigError):  # they are being replaced
+                return
+            former, self._endpoints = self._endpoints, _endpoints(self.config, self._credentials)
+            self._idle.clear()
+        for endpoint in former:
+            endpoint.close()
 
     def _authorize(self, client: Any) -> None:
         if self.config.user is None:
@@ -346,10 +370,21 @@ def _pass_on(answers: Any, tell: Callable[[Any], None]) -> None:
         tell(StreamEnded(_details(error)))
 
 
-def _credentials(config: StoreConfig) -> Any:
+def _endpoints(config: StoreConfig, credentials: Any) -> list[Endpoint]:
+    avoid_s = AVOID_FAILED_S if len(config.addresses) > 1 else 0.0
+    return [Endpoint(address, credentials, avoid_s) for address in config.addresses]
+
+
+def _pem(config: StoreConfig) -> list[bytes | None] | None:
+    """Authority, key and certificate; None: no TLS. Raises OSError."""
     if config.ca is None:
         return None
-    pem = [path.read_bytes() if path else None for path in (config.ca, config.key, config.cert)]
+    return [path.read_bytes() if path else None for path in (config.ca, config.key, config.cert)]
+
+
+def _credentials(pem: list[bytes | None] | None) -> Any:
+    if pem is None:
+        return None
     try:
         return grpc.ssl_channel_credentials(*pem)
     except Exception as error:  # noqa: BLE001  (the C core raises what it likes for a bad file)

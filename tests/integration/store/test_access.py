@@ -10,7 +10,7 @@ import threading
 import time
 import urllib.request
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -169,6 +169,38 @@ def test_a_missing_client_certificate_is_named(tmp_path: Path, certificates: Cer
         store = Store(settings(server, ca=certificates.ca, cert=certificates.cert, key=certificates.key))
         store.check()
         store.close()
+    finally:
+        server.kill()
+
+
+def test_certificates_that_were_renewed_in_place_are_used_once_the_old_ones_fail(tmp_path: Path) -> None:
+    """Each hamgrd was shut out for good by the first restart of etcd after that."""
+    require_etcd()
+    files = Certificates(tmp_path / "ca.pem", tmp_path / "cert.pem", tmp_path / "key.pem")
+
+    def issue() -> None:
+        authority = trustme.CA()
+        leaf = authority.issue_cert("127.0.0.1", "localhost")
+        for pem, path in (
+            (authority.cert_pem, files.ca),
+            (leaf.cert_chain_pems[0], files.cert),
+            (leaf.private_key_pem, files.key),
+        ):
+            pem.write_to_path(path)
+
+    issue()
+    server = EtcdServer(tmp_path / "etcd", tls=ServerTls(files.ca, files.cert, files.key, client_auth=True))
+    seen: list[str] = []
+    try:
+        server.start()
+        config = settings(server, ca=files.ca, cert=files.cert, key=files.key)
+        with closing(Store(replace(config, request_timeout_s=10.0))) as store:
+            store.watch(store.read("key"), lambda changes, _revision: seen.extend(each.key for each in changes))
+            issue()
+            server.kill()
+            server.start()
+            store.transact(puts={"key": 1})
+            wait_until(lambda: seen == ["key"])
     finally:
         server.kill()
 
