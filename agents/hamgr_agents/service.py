@@ -193,15 +193,7 @@ class ServiceAgent(Agent):
             except AlreadyExists:
                 pass
             return ""
-        is_led = is_ours_to_lead(service) and not _serves_reads(ctx)
-        if is_led or selects(service, {**selector, **labels}):
-            return ""
-        found = (service.get("spec") or {}).get("selector") or {}
-        wanted = ", ".join(f"{k}: {v}" for k, v in selector.items())
-        return (
-            f"Service {namespace}/{name} selects {found or 'nothing'}, which the pods of {ctx.text('resource')} do not "
-            f"match; it should select {wanted}"
-        )
+        return _wrong_selector(ctx, service, labels)
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
         """OK: the Service is there, or is to be created."""
@@ -213,13 +205,13 @@ class ServiceAgent(Agent):
         return f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist; create it, or set manage: true"
 
     def _lead(self, ctx: ActionContext, pod: Obj | None) -> None:
-        """Where the endpoints are ours to make: send clients to this pod, or nowhere."""
+        """Where the endpoints are ours to make: send clients to this pod, or nowhere. Where they are not any more,
+        those that we have made lead nowhere."""
         known = look_up(ctx, SERVICE, ctx.text("service"), ctx.text("namespace"))
-        if known is not None and not is_ours_to_lead(known):  # clients wait; should that be old, the next look sees it
-            return
-        service = find_service(access(ctx).kube, ctx.text("service"), ctx.text("namespace"))
-        if service is not None and is_ours_to_lead(service):
-            lead_to(access(ctx).kube, service, pod)
+        if known is not None and not is_ours_to_lead(known) and leads_to(self._known_slices(ctx), known, None):
+            return  # clients wait; should that be old, the next look sees it
+        if (service := find_service(access(ctx).kube, ctx.text("service"), ctx.text("namespace"))) is not None:
+            lead_to(access(ctx).kube, service, pod if is_ours_to_lead(service) else None)
 
     def _cut_off(self, ctx: ActionContext, pod: Obj) -> None:
         try:
@@ -262,19 +254,19 @@ class ServiceAgent(Agent):
     def monitor(self, ctx: ActionContext) -> ActionResult:
         """OK: the pod here is the labeled one, and the endpoints show it unless it is not ready just now."""
         if _serves_reads(ctx):
-            if not ctx.interval_ms:
-                return ActionResult(Ocf.NOT_RUNNING, "it is on no node of its own: a start does no harm")
-            return reads.settle_labels(ctx)
+            return _monitor_reads(ctx)
         namespace, name = ctx.text("namespace"), pod_name(_active_instance(ctx), ctx.node)
         pod = look_up(ctx, POD, name, namespace)
         if not _is_active(pod):
             pod = ask_for(ctx, POD, name, namespace)
         if pod is None or not _is_active(pod):
             return ActionResult(Ocf.NOT_RUNNING, f"pod {name} is not the one that clients are sent to")
-        asked = (SERVICE, ctx.text("service"), namespace)
-        service = look_up(ctx, *asked) or ask_for(ctx, *asked)
-        if service is None:
-            return ActionResult(Ocf.NOT_RUNNING, f"Service {namespace}/{ctx.text('service')} does not exist")
+        if (service := _service(ctx)) is None:
+            return _gone(ctx)
+        if not leads_to(self._known_slices(ctx), service, pod if is_ours_to_lead(service) else None):
+            self._lead_if_active(ctx, name)
+        if wrong := _wrong_selector(ctx, service, labels_of(pod)):
+            return ActionResult(Ocf.DEGRADED, wrong)
         if not is_ready(pod) and not is_ours_to_lead(service):
             if judge_pod(pod).state is PodState.READY:  # to its own monitor all is well
                 why = f"pod {name} answers, but its readiness probe does not say so, and clients wait for that"
@@ -283,8 +275,6 @@ class ServiceAgent(Agent):
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)
             return ActionResult(Ocf.DEGRADED, _told_left(namespace, ctx.text("service"), left))
-        if is_ours_to_lead(service) and not leads_to(self._known_slices(ctx), service, pod):
-            self._lead_if_active(ctx, name)
         shown = _shows(self._known_endpoints(ctx), uid_of(pod))
         if shown or _shows(endpoints(access(ctx).kube, namespace, ctx.text("service")), uid_of(pod)):
             with self._lock:
@@ -334,6 +324,38 @@ class ServiceAgent(Agent):
 
 def _serves_reads(ctx: ActionContext) -> bool:
     return ctx.text("role") == "unpromoted"
+
+
+def _wrong_selector(ctx: ActionContext, service: Obj, labels: Mapping[str, str]) -> str:
+    """Why the Service brings no clients to a pod of the resource with these labels; empty: it does."""
+    selector = selector_for(ctx.cluster, ctx.text("resource"), reads=_serves_reads(ctx))
+    if (is_ours_to_lead(service) and not _serves_reads(ctx)) or selects(service, {**selector, **labels}):
+        return ""
+    found = (service.get("spec") or {}).get("selector") or {}
+    wanted = ", ".join(f"{k}: {v}" for k, v in selector.items())
+    return (
+        f"Service {ctx.text('namespace')}/{name_of(service)} selects {found or 'nothing'}, which the pods of "
+        f"{ctx.text('resource')} do not match; it should select {wanted}"
+    )
+
+
+def _service(ctx: ActionContext) -> Obj | None:
+    asked = (SERVICE, ctx.text("service"), ctx.text("namespace"))
+    return look_up(ctx, *asked) or ask_for(ctx, *asked)
+
+
+def _gone(ctx: ActionContext) -> ActionResult:
+    return ActionResult(Ocf.NOT_RUNNING, f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist")
+
+
+def _monitor_reads(ctx: ActionContext) -> ActionResult:
+    if not ctx.interval_ms:
+        return ActionResult(Ocf.NOT_RUNNING, "it is on no node of its own: a start does no harm")
+    labeled, service = reads.settle_labels(ctx), _service(ctx)
+    if service is None:
+        return _gone(ctx)
+    wrong = _wrong_selector(ctx, service, {})
+    return ActionResult(Ocf.DEGRADED, wrong) if wrong else labeled
 
 
 def _active_instance(ctx: ActionContext) -> str:

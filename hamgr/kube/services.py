@@ -148,7 +148,7 @@ def lead_to(kube: Kube, service: Mapping[str, Any], pod: Mapping[str, Any] | Non
         _lead_slice(kube, service, part, wanted)
 
 
-def leads_to(slices: Iterable[Obj], service: Mapping[str, Any], pod: Mapping[str, Any]) -> bool:
+def leads_to(slices: Iterable[Obj], service: Mapping[str, Any], pod: Mapping[str, Any] | None) -> bool:
     """Whether these have the addresses and ports that `lead_to` would give them now: a pod gets another address when
     its kubelet makes its sandbox anew, and a Service may be edited. slices: those of its namespace."""
     known = {name_of(part): part for part in slices}
@@ -164,7 +164,9 @@ def _way(part: Mapping[str, Any]) -> set[tuple[str, str, int, str]]:
 def _slices_for(service: Mapping[str, Any], pod: Mapping[str, Any] | None) -> Iterator[tuple[str, dict[str, Any]]]:
     """The name of each EndpointSlice of ours, and what is to be in it: one has addresses of one family."""
     families = (service.get("spec") or {}).get("ipFamilies") or ["IPv4", "IPv6"]
-    addresses = [] if pod is None else [address for address in addresses_of(pod) if _family(address) in families]
+    own = () if pod is None else addresses_of(pod)
+    # In the Service's order: its first family cannot change, nor can that of a slice.
+    addresses = [address for family in families for address in own if _family(address) == family]
     name = f"{name_of(service)}-hamgr"
     for part, address in zip_longest((name, f"{name}-2"), addresses):
         yield part, {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+import pytest
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.service import ServiceAgent
@@ -121,6 +122,34 @@ def test_endpoints_that_are_made_here_follow_the_pods_address_and_the_services_p
     wait_until(lambda: leads_to() == (["10.9.9.9"], 3306))
     world.kube.patch_merge(SERVICE.path("db", "default"), {"spec": {"ports": [{"port": 3306, "targetPort": 3307}]}})
     wait_until(lambda: leads_to() == (["10.9.9.9"], 3307))
+
+
+@pytest.mark.parametrize(("selector", "told"), [(SELECTOR, ""), ({"app": "old"}, "it should select hamgr.io/cluster")])
+def test_a_service_that_gets_a_selector_loses_the_endpoints_that_were_made_here(
+    world: ScriptedCluster, context: Context, selector: dict[str, str], told: str
+) -> None:
+    """After the next move, half of the clients went to the former pod."""
+    add_service(world, {})
+    add_pod(world, "n1")
+    assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+    world.kube.patch_merge(SERVICE.path("db", "default"), {"spec": {"selector": selector}})
+
+    def is_emptied() -> bool:
+        result = AGENT.perform("monitor", context("ip", "n1", **PARAMS))
+        left = world.kube.get(ENDPOINT_SLICE.path("db-hamgr", "default")).get("endpoints")
+        return not left and told in result.reason and result.rc is (Ocf.DEGRADED if told else Ocf.OK)
+
+    wait_until(is_emptied)
+
+
+def test_the_service_for_reads_is_looked_at_after_its_start_as_well(world: ScriptedCluster, context: Context) -> None:
+    ctx = context("ip", "n1", interval_ms=10_000, role="unpromoted", manage="true", **PARAMS)
+    assert AGENT.perform("start", ctx).rc is AGENT.perform("monitor", ctx).rc is Ocf.OK
+    path = SERVICE.path("db", "default")
+    edited = world.kube.patch_merge(path, {"spec": {"selector": {"app": "old"}}})
+    wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED)
+    world.kube.delete(path, uid=edited["metadata"]["uid"], grace=0)
+    wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.NOT_RUNNING)
 
 
 def test_what_is_left_of_a_selector_is_told_before_clients_follow_it(world: ScriptedCluster, context: Context) -> None:
