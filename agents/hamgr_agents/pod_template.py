@@ -243,7 +243,7 @@ def parked(pod: Mapping[str, Any]) -> Obj:
 
 
 def _tolerations(spec: Mapping[str, Any]) -> list[Obj]:
-    present = {t.get("key") for t in spec.get("tolerations") or []}
+    present = {t.get("key") for t in spec.get("tolerations") or [] if t.get("effect") in (None, "", "NoExecute")}
     return [{"key": k, "operator": "Exists", "effect": "NoExecute"} for k in _TOLERATED if k not in present]
 
 

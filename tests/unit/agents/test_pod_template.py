@@ -93,6 +93,11 @@ def test_kubernetes_does_not_evict_on_its_own_unless_told_to() -> None:
     ]
 
 
+def test_a_toleration_of_another_effect_is_no_word_on_evictions() -> None:
+    own = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoSchedule"}
+    assert own | {"effect": "NoExecute"} in rendered({"spec": SPEC | {"tolerations": [own]}})["spec"]["tolerations"]
+
+
 def test_the_fingerprint_follows_the_template_and_nothing_else() -> None:
     def print_of(template: dict[str, Any]) -> str:
         return str(rendered(template)["metadata"]["annotations"][ANNOTATION_TEMPLATE])
