@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import base64
 import re
+from contextlib import suppress
 from dataclasses import replace
 from typing import ClassVar
 
@@ -229,10 +230,14 @@ def _hung(login: Login, where: str, told: str) -> Answer:
     import pymysql
 
     try:
-        with Session(login) as session:
-            starving = session.one(f"SELECT {STARVING}")
-    except (pymysql.MySQLError, OSError):
-        starving = 0
+        session = Session(login)
+    except (pymysql.MySQLError, OSError) as error:
+        if is_silence(error):  # it may be the way to it that hangs
+            return Answer(trouble=f"{where} does not answer: {_code_and_text(error)[1]}")
+        return Answer(broken=told, hangs=True, heard=True)
+    starving = 0
+    with session, suppress(pymysql.MySQLError, OSError):
+        starving = session.one(f"SELECT {STARVING}")
     if starving:
         return Answer(degraded=f"{where} cannot write, since its disk is full: it waits for space", heard=True)
     return Answer(broken=told, hangs=True, heard=True)

@@ -13,13 +13,15 @@ from dataclasses import dataclass, replace
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import Obj, uid_of
+from hamgr.kube.objects import POD, Obj, uid_of
 from hamgr.kube.pods import Judgment, PodState, back_off_s
 from hamgr.kube.volumes import UnusableVolume, written_claims
-from hamgr_agents.observation import volume_behind
+from hamgr_agents.observation import access, volume_behind
 
 _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""
+_REPORTS_AGAIN_S = 10.0  # a kubelet, what the API server has not taken of a pod
+_UNWATCHED_S = 60.0  # more than its interval between two monitors: somebody else has led meanwhile
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,11 +43,12 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class _Trouble:
-    """Since when a pod has it, in monotonic seconds. hangs: as in `Answer`. back_off_s: for how long its kubelet has
-    waited in between."""
+    """Since when a pod has it, and when that was seen last, in monotonic seconds. hangs: as in `Answer`. back_off_s:
+    for how long its kubelet has waited in between."""
 
     uid: str
     since: float
+    seen_at: float
     hangs: bool = False
     back_off_s: float = 0.0
 
@@ -101,7 +104,7 @@ class Patience:
 
     def _given_up(self, ctx: ActionContext, pod: Obj, answer: Answer) -> ActionResult:
         with self._lock:
-            self._troubles[ctx.name, ctx.node] = _Trouble(uid_of(pod), ctx.clock(), answer.hangs)
+            self._troubles[ctx.name, ctx.node] = _Trouble(uid_of(pod), ctx.clock(), ctx.clock(), answer.hangs)
         return ActionResult(Ocf.ERR_GENERIC, answer.broken, heard=answer.heard)
 
     def _given_time(self, ctx: ActionContext, pod: Obj, judged: Judgment, answer: Answer) -> ActionResult:
@@ -113,8 +116,9 @@ class Patience:
         grace = ctx.seconds("restart_grace")
         with self._lock:
             known = self._troubles.get(key)
-            if known is None or known.uid != uid:
-                known = _Trouble(uid, now)
+            if known is None or known.uid != uid or now - known.seen_at > ctx.interval_ms / 1000 + _UNWATCHED_S:
+                known = _Trouble(uid, now, now)
+            known = replace(known, seen_at=now)
             if judged.state is PodState.CRASHING:
                 if now - self._crashed.get(ctx.name, float("-inf")) >= _CRASHES_APART_S:
                     self._crashed[ctx.name] = now
@@ -124,6 +128,8 @@ class Patience:
             self._troubles[key] = known
         grace += known.back_off_s  # also when it is over: the application has just been started again
         lasted = now - known.since
+        if judged.state not in (PodState.READY, PodState.CUT_OFF):  # by a report that may be from before an outage
+            lasted = max(min(lasted, access(ctx).cache.back_for_s(POD) - _REPORTS_AGAIN_S), 0.0)
         if lasted < grace:
             return ActionResult(Ocf.OK, f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)", heard=answer.heard)
         why = f"{answer.trouble}; this has lasted longer than {grace:g} s"

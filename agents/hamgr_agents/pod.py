@@ -588,14 +588,14 @@ class PodAgent(Agent):
             ctx = replace(ctx, params={**ctx.params, "namespace": namespace})
 
         in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
-        hung, began = self._patience.hung(ctx), ctx.clock()
+        hung = self._patience.hung(ctx)
+        told_at: dict[str, float] = {}  # by UID: since when it is known to be deleted
         killed_at: dict[str, float] = {}  # by UID, of a pod that is stuck
 
         def hangs(uid: str) -> bool:
             """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
-            if uid == hung:
-                return ctx.clock() - began >= _HUNG_S
-            return min(ctx.clock() - killed_at.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= _KILLED_S
+            since, bound_s = (told_at, _HUNG_S) if uid == hung else (killed_at, _KILLED_S)
+            return min(ctx.clock() - since.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= bound_s
 
         def step() -> ActionResult | Due | str:
             pod = find(access(ctx).kube, name, ctx.text("namespace"))
@@ -612,6 +612,7 @@ class PodAgent(Agent):
                     delete_gracefully(access(ctx).kube, pod, grace_s)
                     if grace_s < grace_of(pod) and not is_terminating(pod):  # a kubelet may keep to the first grace
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
+                told_at.setdefault(uid_of(pod), ctx.clock())
                 return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
                 return _left_to_kubelet(ctx, f"pod {name} was {_UNCONFIRMED}: {held}")

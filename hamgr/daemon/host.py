@@ -23,6 +23,7 @@ from hamgr.store.store import Leased, Store
 
 _LOOK_S = 1.0
 _ANSWER_S = 2.0
+_MISSES = 3  # in a row: before a single one, it may be we who have stood still
 _PATIENCE_S = 0.5  # with a file system; what it says later counts at the next look
 _LIST_EACH = 10  # looks: a mount that fails leaves its directory, and does not show in the mount table
 _LEFTOVERS = "/leftovers"  # as no PersistentVolume is named
@@ -42,15 +43,18 @@ class KubeletWatch:
         self._connection = http.client.HTTPConnection(parts.hostname or "127.0.0.1", parts.port, timeout=_ANSWER_S)
         self._clock = clock
         self._answered_at: float | None = None
+        self._misses = 0
 
     def trouble(self) -> str:
         """Ask it; what is wrong once it has not answered for `SILENCE_S`, as `HostView.kubelet` has it."""
         if not self._url:
             return ""
-        began = self._clock()
         if self._answers():
-            self._answered_at = began
-        silent = self._answered_at is not None and self._clock() - self._answered_at >= SILENCE_S
+            self._answered_at, self._misses = self._clock(), 0
+            return ""
+        self._misses += 1
+        lasts_s = 0.0 if self._answered_at is None else self._clock() - self._answered_at
+        silent = lasts_s >= SILENCE_S and self._misses >= _MISSES
         return "it does not answer the hamgrd beside it" if silent else ""
 
     def close(self) -> None:

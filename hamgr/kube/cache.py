@@ -158,6 +158,11 @@ class Cache:
         reflector = self._reflectors[kind]
         return 0.0 if self.staleness_s(kind) > _BREAK_S else self._clock() - reflector.seen_since
 
+    def back_for_s(self, kind: Kind) -> float:
+        """As `seen_for_s`, but infinite where there has been no break: our own start is no outage for others."""
+        seen_s = self.seen_for_s(kind)
+        return seen_s if not seen_s or self._reflectors[kind].was_broken else float("inf")
+
     def trouble(self, kind: Kind) -> KubeError | None:
         """Why the kind cannot be listed or watched now; None: it can."""
         return self._reflectors[kind].trouble
@@ -321,6 +326,7 @@ class _Reflector:
         self.streaming = False
         self.current_at = float("-inf")
         self.seen_since = float("inf")
+        self.was_broken = False
         self.trouble: KubeError | None = None
         self._cache = cache
         self._kube = kube
@@ -363,7 +369,7 @@ class _Reflector:
 
     def _is_current(self, at: float) -> None:
         if at - self.current_at > _BREAK_S:
-            self.seen_since = at
+            self.seen_since, self.was_broken = at, self.synced
         self.current_at = max(self.current_at, at)
 
     def brings_news(self, change: str, obj: Obj) -> bool:

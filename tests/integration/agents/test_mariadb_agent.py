@@ -372,6 +372,24 @@ def test_a_disk_that_hangs_is_noticed_though_the_server_answers(
     wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.OK)
 
 
+def test_a_server_that_falls_silent_in_the_middle_of_the_write_has_its_grace(
+    context: Context, params: dict[str, Any], server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It was taken for a disk that hangs, and its node was fenced."""
+    agent, ctx, _ = monitored(context, params | {"write_timeout": "500ms"})
+    run = Session.run
+
+    def frozen(session: Session, statement: str) -> None:
+        if statement.startswith("REPLACE"):
+            server.freeze()
+        run(session, statement)
+
+    monkeypatch.setattr(Session, "run", frozen)
+    result = agent.perform("monitor", ctx)
+    server.thaw()
+    assert (result.rc, result.heard, "does not answer" in result.reason) == (Ocf.OK, False, True)
+
+
 def test_a_session_of_a_past_leader_is_ended_before_the_next_one_writes(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:

@@ -953,6 +953,25 @@ def test_a_stop_survives_an_outage_of_the_api_server(
     assert next(answers, None) is None
 
 
+def test_a_pod_that_hangs_has_its_time_from_when_it_is_told_to_stop(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After an outage its stop failed, and its node was fenced, before anybody had deleted it."""
+    assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    uid = uid_of(pod(world.kube, "db-n1"))
+    monkeypatch.setattr(agent._patience, "hung", lambda _ctx: uid)
+    now, get = [0.0], Kube.get
+
+    def late(self: Kube, path: str, **params: Any) -> Obj:
+        now[0] = 30.0
+        return get(self, path, **params)
+
+    monkeypatch.setattr(Kube, "get", late)
+    monkeypatch.setattr(Cache, "seen_for_s", lambda *_: 60.0)
+    ctx = replace(context("db", "n1", template=PLAIN), clock=lambda: now[0], deadline=90.0)
+    assert agent.perform("stop", ctx).rc is Ocf.OK
+
+
 def test_what_nothing_is_known_of_is_stopped_where_its_labels_are_found(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:

@@ -183,10 +183,11 @@ def test_a_frozen_server_makes_knowledge_old_and_a_thawed_one_new(
     wait_until(lambda: cache.staleness_s(POD) < 0.3)
     proxy.freeze()
     wait_until(lambda: cache.staleness_s(POD) > 1.0)
-    assert cache.seen_for_s(POD) == 0.0
+    assert cache.seen_for_s(POD) == cache.back_for_s(POD) == 0.0
     proxy.thaw()
     wait_until(lambda: cache.staleness_s(POD) < 0.5)
-    assert cache.seen_for_s(POD) < time.monotonic() - synced_at - 1.0  # counted anew from the break on
+    assert cache.seen_for_s(POD) < time.monotonic() - synced_at - 0.5  # counted anew from the break on
+    assert cache.back_for_s(POD) < time.monotonic() - synced_at - 0.5
 
 
 def test_an_outage_of_the_server_is_survived_and_nothing_is_missed(

@@ -27,6 +27,9 @@ DISKS = {
 class Cache:
     """Knows claim `data` and its disk."""
 
+    def __init__(self, back_for_s: float) -> None:
+        self.back_for_s = lambda _kind: back_for_s
+
     def get(self, kind: Any, name: str, namespace: str = "") -> Any:
         del namespace
         return DISKS.get((kind.name, name))
@@ -37,12 +40,13 @@ class World:
 
     def __init__(self) -> None:
         self.now = 100.0
+        self.api_back_at = float("-inf")
         self.host = HostView()
         self.patience = Patience()
 
     def context(self, node: str = "n1") -> ActionContext:
         anything: Any = object()
-        cache: Any = Cache()
+        cache: Any = Cache(self.now - self.api_back_at)
         return ActionContext(
             "db",
             node,
@@ -82,6 +86,26 @@ def pod(ready: str = "True", containers: str = "True", state: Mapping[str, Any] 
 def crashing(back_off: str, uid: str = "u1") -> Any:
     text = f"back-off {back_off} restarting failed container=main pod=db-n1_default(u1)"
     return pod("False", "False", {"waiting": {"reason": "CrashLoopBackOff", "message": text}}, uid)
+
+
+def test_a_report_from_before_an_outage_is_not_held_against_a_pod(world: World) -> None:
+    """It may have been ready for long: its kubelet could not say so, and tries again each ten seconds."""
+    unready = pod("False", "False")
+    assert world.judge(unready).rc is Ocf.OK
+    world.api_back_at = world.now + 9.5
+    world.now += 29
+    assert world.judge(unready).rc is Ocf.OK
+    world.now += 1
+    assert world.judge(unready).rc is Ocf.ERR_GENERIC
+
+
+def test_what_was_seen_in_an_earlier_term_takes_nothing_from_the_grace(world: World) -> None:
+    silent = Answer(trouble="it does not answer")
+    world.judge(pod(), silent)
+    world.now += 3600
+    assert world.judge(pod(), silent).rc is Ocf.OK
+    world.now += 10
+    assert world.judge(pod(), silent).rc is Ocf.ERR_GENERIC
 
 
 def test_a_pod_that_kubernetes_took_out_of_its_services_is_well_while_its_kubelet_is(world: World) -> None:

@@ -58,11 +58,21 @@ def test_a_kubelet_is_given_time_for_a_restart(kubelet: str) -> None:
     assert watch.trouble() == ""
     Healthz.code = 500
     now[0] += SILENCE_S - 1
-    assert watch.trouble() == ""
+    assert [watch.trouble() for _ in range(3)] == [""] * 3
     now[0] += 1
     assert watch.trouble() == "it does not answer the hamgrd beside it"
     Healthz.code = 200
     wait_until(lambda: watch.trouble() == "")
+    watch.close()
+
+
+def test_our_own_standstill_is_not_the_kubelets_silence(kubelet: str) -> None:
+    now = [0.0]
+    watch = KubeletWatch(kubelet, lambda: now[0])
+    watch.trouble()
+    Healthz.code = 500
+    now[0] += 2 * SILENCE_S
+    assert watch.trouble() == ""
     watch.close()
 
 
