@@ -192,7 +192,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._passwords: dict[tuple[str, str, str], _Known] = {}
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
-        self._preparations: dict[str, tuple[str, float, float]] = {}  # instance: its pod, and as `_prepared`
+        self._preparations: dict[str, tuple[str, object, float, float]] = {}  # instance: pod, run, and as `_prepared`
+        self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
         self._events: dict[str, bool] = {}  # instance: `events` as it was reloaded, until its server has it
@@ -307,12 +308,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """When the pod's data were seen to be prepared, first and last; both are now where that has just begun."""
         now = ctx.clock()
         with self._guard:
-            uid, first, last = self._preparations.get(ctx.instance, ("", now, now))
-            if uid != uid_of(pod):
+            uid, run, first, last = self._preparations.get(ctx.instance, ("", None, now, now))
+            running = _preparation(pod)
+            if uid != uid_of(pod) or running not in (None, run):  # it runs again when the pod's sandbox is made anew
                 first = last = now
-            if _is_prepared(pod):
-                last = now
-            self._preparations[ctx.instance] = uid_of(pod), first, last
+            if running is not None:
+                run, last = running, now
+            self._preparations[ctx.instance] = uid_of(pod), run, first, last
         return first, last
 
     def _copied(self, ctx: ActionContext) -> ActionResult | None:
@@ -336,7 +338,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def monitor(self, ctx: ActionContext) -> ActionResult:
         """OK, or RUNNING_PROMOTED; each turn also has the instance follow, or its replicas be waited for."""
-        if (copied := self._copied(ctx)) is not None:
+        if _role(ctx) != PROMOTED and (copied := self._copied(ctx)) is not None:
             return copied
         result = super().monitor(ctx)
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
@@ -407,13 +409,14 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""
         import pymysql
 
-        promoted = _role(ctx) == PROMOTED
+        promoted, seen = _role(ctx) == PROMOTED, None
         try:
             group = self._group(ctx)
             login = group.locate(group.me)
             with Session(login) as session:
                 end_late_session(session, group.admit)
                 seen = look(session)
+            self._unseen.pop(ctx.instance, None)
             if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
                 with writing(login, group.admit, TURN_S) as session:
                     read_certificates(session)
@@ -444,7 +447,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
             waits = _writes(ctx, f"nobody can see to it: {said(error)}" if promoted else "")
-            return replace(result, rc=rc, reason=said(error), attributes={**_state(ctx, said(error)), **waits})
+            reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
+            return replace(result, rc=rc, reason=said(error), attributes={**_state(ctx, said(error)), **waits, **reads})
         score = self._score(ctx, record, state)
         attributes = dict(_attributes(ctx, score, state.told, state.reads))
         may_replace = ctx.text("on_divergence") == "reseed" or "order_reseed" in ctx.meta
@@ -454,6 +458,12 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if saved:
             attributes[f"{SAVED}{ctx.instance}"] = saved
         return replace(result, reason=state.told, attributes=attributes)
+
+    def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
+        """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
+        lasts_s = ctx.clock() - self._unseen.setdefault(ctx.instance, ctx.clock())
+        told = f"nobody can see how far behind it is: {why}"
+        return {f"{READS}{ctx.instance}": told} if lasts_s > ctx.seconds("max_lag") else {}
 
     def _saved(self, ctx: ActionContext, state: State, key: str) -> str | None:
         """What the divergence ledger has of a replica that is kept out, or of a master that was replaced; empty:
@@ -694,8 +704,13 @@ def _donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
 
 def _is_prepared(pod: Obj) -> bool:
     """Whether the container that prepares the data is at work."""
+    return _preparation(pod) is not None
+
+
+def _preparation(pod: Obj) -> object:
+    """What tells its present run from others; None: it does not run."""
     found = (pod.get("status") or {}).get("initContainerStatuses") or []
-    return any(each["name"] == PREPARE and (each.get("state") or {}).get("running") for each in found)
+    return next(((each.get("state") or {}).get("running") or None for each in found if each["name"] == PREPARE), None)
 
 
 def _replaced_by(pod: Obj) -> str:

@@ -7,11 +7,13 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import MagicMock, Mock
 
+import pymysql
 import pytest
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication.group import NoPod
 from hamgr_agents.replication.gtid import writers
+from hamgr_agents.replication.instance_pod import PREPARE
 from hamgr_agents.replication.promotion import Refused, _last_of
 from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.tending import State
@@ -99,11 +101,48 @@ def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: s
     def get(*_: object, **__: object) -> None:
         raise NotFound(404, "NotFound", 'secrets "replica" not found')
 
-    params = {"namespace": "default", "replica_secret": "replica", "replica_secret_key": "password"}
+    params = {"namespace": "default", "replica_secret": "replica", "replica_secret_key": "password", "max_lag": "10s"}
     known: Any = {"cache": SimpleNamespace(), "kube": SimpleNamespace(get=get, admit=None), "params": params}
     ctx = ActionContext("db", node, instance=instance, interval_ms=1000, peers=(MASTER, REPLICA), **known)
     result = ReplicatedMariaDbAgent()._tended(ctx, ActionResult(Ocf.OK))
     assert (result.rc, result.reason) == (rc, 'secrets "replica" not found')
+
+
+def test_a_replica_that_lets_hamgr_not_look_serves_reads_for_max_lag_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(agent, "_group", Mock())
+    monkeypatch.setattr(mariadb_replicated, "Session", Mock(side_effect=pymysql.OperationalError(1045, "denied")))
+    ctx = ActionContext("db", "n2", {"max_lag": "10s"}, instance="db:1", interval_ms=1000, peers=(MASTER, REPLICA))
+    said = [agent._tended(replace(ctx, clock=lambda now=now: now), ActionResult(Ocf.OK)) for now in (0.0, 10.0, 11.0)]
+    assert ["reads-db:1" in each.attributes for each in said] == [False, False, True]
+
+
+def prepared(since: str) -> dict[str, Any]:
+    """A pod whose server is not ready; since: when the preparation of its data has begun, empty: it is over."""
+    state = {"running": {"startedAt": since}} if since else {"terminated": {"exitCode": 0}}
+    status = {
+        "phase": "Running",
+        "conditions": [{"type": "Ready", "status": "False"}],
+        "initContainerStatuses": [{"name": PREPARE, "state": state}],
+        "containerStatuses": [{"name": "main", "containerID": "c", "state": {"running": {"startedAt": "then"}}}],
+    }
+    return {"metadata": {"name": "db-0-n1", "uid": "u"}, "spec": {"nodeName": "n1"}, "status": status}
+
+
+def test_data_that_are_prepared_again_in_a_new_sandbox_are_no_copy_of_hours() -> None:
+    agent, ctx = ReplicatedMariaDbAgent(), ActionContext("db", "n2", instance="db:1")
+    for now, since in ((0.0, "at first"), (9000.0, "again")):
+        assert agent._is_copied(replace(ctx, clock=lambda now=now: now), prepared(since))
+    assert not agent._is_copied(replace(ctx, clock=lambda: 9002.0), prepared(""))
+
+
+def test_nor_is_a_master_demoted_for_that(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: prepared("again"))
+    known: Any = {"kube": Mock(), "cache": SimpleNamespace(back_for_s=lambda _kind: 600.0)}
+    params = {"restart_grace": "10s"}
+    ctx = ActionContext("db", "n1", params, instance="db:0", interval_ms=1000, peers=(MASTER, REPLICA), **known)
+    assert agent.monitor(ctx).rc is Ocf.RUNNING_PROMOTED
 
 
 def test_certificates_are_read_again_once_an_hour() -> None:
