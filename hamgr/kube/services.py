@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import zip_longest
 from typing import Any
 
 from hamgr.kube.errors import Conflict, NotFound
@@ -144,32 +143,45 @@ def lead_to(kube: Kube, service: Mapping[str, Any], pod: Mapping[str, Any] | Non
 
     Raises Conflict (the endpoints have changed since they were read), AlreadyExists, Forbidden.
     """
-    for part, wanted in _slices_for(service, pod):
-        _lead_slice(kube, service, part, wanted)
+    known = {}
+    for name in _slice_names(service):
+        with suppress(NotFound):
+            known[name] = kube.get(ENDPOINT_SLICE.path(name, namespace_of(service)))
+    for name, wanted in _slices_for(service, pod, known):
+        _lead_slice(kube, service, name, known.get(name), wanted)
 
 
 def leads_to(slices: Iterable[Obj], service: Mapping[str, Any], pod: Mapping[str, Any] | None) -> bool:
     """Whether these have the addresses and ports that `lead_to` would give them now: a pod gets another address when
     its kubelet makes its sandbox anew, and a Service may be edited. slices: those of its namespace."""
     known = {name_of(part): part for part in slices}
-    return all(_way(known.get(name, {})) == _way(wanted) for name, wanted in _slices_for(service, pod))
+    return all(_way(known.get(name, {})) == _way(wanted) for name, wanted in _slices_for(service, pod, known))
 
 
-def _way(part: Mapping[str, Any]) -> set[tuple[str, str, int, str]]:
-    addresses = [address for endpoint in part.get("endpoints") or [] for address in endpoint.get("addresses") or []]
-    ports = part.get("ports") or []
-    return {(to, port.get("name") or "", port.get("port"), port.get("protocol")) for to in addresses for port in ports}
+def _way(part: Mapping[str, Any]) -> object:
+    """Where a slice sends clients; None: nowhere."""
+    addresses = {address for endpoint in part.get("endpoints") or [] for address in endpoint.get("addresses") or []}
+    ports = {(port.get("name") or "", port.get("port"), port.get("protocol")) for port in part.get("ports") or []}
+    return (addresses, ports) if addresses else None
 
 
-def _slices_for(service: Mapping[str, Any], pod: Mapping[str, Any] | None) -> Iterator[tuple[str, dict[str, Any]]]:
-    """The name of each EndpointSlice of ours, and what is to be in it: one has addresses of one family."""
+def _slice_names(service: Mapping[str, Any]) -> tuple[str, str]:
+    return f"{name_of(service)}-hamgr", f"{name_of(service)}-hamgr-2"
+
+
+def _slices_for(
+    service: Mapping[str, Any], pod: Mapping[str, Any] | None, known: Mapping[str, Obj]
+) -> Iterator[tuple[str, dict[str, Any]]]:
+    """The name of each EndpointSlice of ours, and what is to be in it. One has addresses of one family, for good.
+
+    known: those that there are, by name."""
     families = (service.get("spec") or {}).get("ipFamilies") or ["IPv4", "IPv6"]
-    own = () if pod is None else addresses_of(pod)
-    # In the Service's order: its first family cannot change, nor can that of a slice.
-    addresses = [address for family in families for address in own if _family(address) == family]
-    name = f"{name_of(service)}-hamgr"
-    for part, address in zip_longest((name, f"{name}-2"), addresses):
-        yield part, {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)
+    own = {_family(each): each for each in (() if pod is None else addresses_of(pod)) if _family(each) in families}
+    names = _slice_names(service)
+    addresses = {name: own.pop(known[name]["addressType"], "") for name in names if name in known}
+    addresses |= dict(zip((name for name in names if name not in known), own.values(), strict=False))
+    for name, address in addresses.items():
+        yield name, {"endpoints": []} if pod is None or not address else _endpoints_of(service, pod, address)
 
 
 def lead_away(kube: Kube, namespace: str, uids: Collection[str]) -> None:
@@ -184,13 +196,13 @@ def lead_away(kube: Kube, namespace: str, uids: Collection[str]) -> None:
                 kube.patch_merge(ENDPOINT_SLICE.path(name_of(part), namespace), {"metadata": metadata, "endpoints": []})
 
 
-def _lead_slice(kube: Kube, service: Mapping[str, Any], name: str, wanted: Mapping[str, Any]) -> None:
+def _lead_slice(
+    kube: Kube, service: Mapping[str, Any], name: str, known: Obj | None, wanted: Mapping[str, Any]
+) -> None:
     namespace = namespace_of(service)
     owner = {"apiVersion": "v1", "kind": "Service", "name": name_of(service), "uid": uid_of(service)}
     path = ENDPOINT_SLICE.path(name, namespace)
-    try:
-        known = kube.get(path)
-    except NotFound:
+    if known is None:
         if wanted["endpoints"]:
             labels = {SERVICE_NAME: name_of(service), MANAGED_BY: _MANAGER}
             metadata = {"name": name, "namespace": namespace, "labels": labels, "ownerReferences": [owner]}

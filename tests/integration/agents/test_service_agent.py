@@ -16,7 +16,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import ENDPOINT_SLICE, POD, SERVICE, labels_of
 from hamgr.kube.pods import unready_run
-from hamgr.kube.services import endpoints, lead_to
+from hamgr.kube.services import endpoints, lead_to, leads_to
 
 Context = Callable[..., ActionContext]
 AGENT = ServiceAgent()
@@ -150,6 +150,21 @@ def test_the_service_for_reads_is_looked_at_after_its_start_as_well(world: Scrip
     wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED)
     world.kube.delete(path, uid=edited["metadata"]["uid"], grace=0)
     wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.NOT_RUNNING)
+
+
+def test_each_slice_keeps_its_family_and_follows_the_pod_also_without_ports(world: ScriptedCluster) -> None:
+    add_service(world, {})
+    add_pod(world, "n1")
+    service, pod = world.kube.get(SERVICE.path("db", "default")), world.kube.get(POD.path("db-n1", "default"))
+    for families, last in ((["IPv6"], 1), (["IPv6", "IPv4"], 1), (["IPv6", "IPv4"], 2)):
+        service["spec"] = {"ipFamilies": families}
+        pod["status"] |= {"podIP": f"10.0.0.{last}", "podIPs": [{"ip": f"10.0.0.{last}"}, {"ip": f"fd00::{last}"}]}
+        assert not leads_to(world.kube.list(ENDPOINT_SLICE.collection("default")).items, service, pod)
+        lead_to(world.kube, service, pod)
+    slices = world.kube.list(ENDPOINT_SLICE.collection("default")).items
+    assert leads_to(slices, service, pod)
+    found = {part["addressType"]: part["endpoints"][0]["addresses"] for part in slices}
+    assert found == {"IPv6": ["fd00::2"], "IPv4": ["10.0.0.2"]}
 
 
 def test_what_is_left_of_a_selector_is_told_before_clients_follow_it(world: ScriptedCluster, context: Context) -> None:
