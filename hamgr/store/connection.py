@@ -170,6 +170,7 @@ class Connection:
         `tell` gets etcd's answers from another thread, the first when the watch stands, and at last a StreamEnded or
         StoreError. Returns what ends it.
         """
+        self._take_renewed_certificates()
         address = self.config.addresses[index % len(self._endpoints)]
         endpoint = Endpoint(address, self._credentials, 0.0)
         client = etcd3.MultiEndpointEtcd3Client([endpoint], timeout=self.config.attempt_timeout_s)
@@ -253,7 +254,7 @@ class Connection:
         return all(endpoint in self._endpoints for endpoint in client.endpoints.values())
 
     def _take_renewed_certificates(self) -> None:
-        """After a failure: a connection outlives its certificate, and the next one needs what the files have now."""
+        """A connection outlives its certificate, and the next one needs what the files have now."""
         with self._lock:
             if self._closed or self._pem is None or self._clock() - self._pem_read_at < _PEM_AGAIN_S:
                 return
