@@ -184,7 +184,6 @@ class Leader:
         Not while the scheduler works: a standby that Kubernetes has started is on no record before its answer."""
         if self._cluster.configuration is None or self._answers.awaited:
             return
-        self.catch_up()
         labelled = list(pods)
         if why := self.auditor.look(labelled):
             self._transitions.reschedule(why)
