@@ -21,7 +21,8 @@ from hamgr_agents.observation import access, volume_behind
 _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""
 _REPORTS_AGAIN_S = 10.0  # a kubelet, what the API server has not taken of a pod
-_UNWATCHED_S = 60.0  # more than its interval between two monitors: somebody else has led meanwhile
+_OUTAGES_ADD_S = 60.0  # to a grace at most, however often the API server comes and goes
+_UNWATCHED_S = 300.0  # more than its interval between two monitors: somebody else has led meanwhile
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,7 +130,9 @@ class Patience:
         grace += known.back_off_s  # also when it is over: the application has just been started again
         lasted = now - known.since
         if judged.state not in (PodState.READY, PodState.CUT_OFF):  # by a report that may be from before an outage
-            lasted = max(min(lasted, access(ctx).cache.back_for_s(POD) - _REPORTS_AGAIN_S), 0.0)
+            lasted = max(
+                min(lasted, access(ctx).cache.back_for_s(POD) - _REPORTS_AGAIN_S), lasted - _OUTAGES_ADD_S, 0.0
+            )
         if lasted < grace:
             return ActionResult(Ocf.OK, f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)", heard=answer.heard)
         why = f"{answer.trouble}; this has lasted longer than {grace:g} s"

@@ -99,6 +99,15 @@ def test_a_report_from_before_an_outage_is_not_held_against_a_pod(world: World) 
     assert world.judge(unready).rc is Ocf.ERR_GENERIC
 
 
+def test_an_api_server_that_comes_and_goes_adds_a_minute_at_most(world: World) -> None:
+    results = []
+    for _ in range(8):
+        world.api_back_at = world.now
+        results.append(world.judge(pod("False", "False")).rc)
+        world.now += 10
+    assert results == [Ocf.OK] * 7 + [Ocf.ERR_GENERIC]
+
+
 def test_what_was_seen_in_an_earlier_term_takes_nothing_from_the_grace(world: World) -> None:
     silent = Answer(trouble="it does not answer")
     world.judge(pod(), silent)
