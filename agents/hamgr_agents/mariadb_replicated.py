@@ -193,7 +193,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, object, float, float]] = {}  # instance: pod, run, and as `_prepared`
-        self._unseen: dict[str, tuple[float, float]] = {}  # instance: first and last look that its server refused
+        self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
         self._events: dict[str, bool] = {}  # instance: `events` as it was reloaded, until its server has it
@@ -461,12 +461,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
         """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
-        now = ctx.clock()
-        first, last = self._unseen.get(ctx.instance, (now, now))
-        first = first if now - last < _START_S else now  # else that was in an earlier term
-        self._unseen[ctx.instance] = first, now
+        lasts_s = ctx.clock() - self._unseen.setdefault(ctx.instance, ctx.clock())
         told = f"nobody can see how far behind it is: {why}"
-        return {f"{READS}{ctx.instance}": told} if now - first > ctx.seconds("max_lag") else {}
+        return {f"{READS}{ctx.instance}": told} if lasts_s > ctx.seconds("max_lag") else {}
 
     def _saved(self, ctx: ActionContext, state: State, key: str) -> str | None:
         """What the divergence ledger has of a replica that is kept out, or of a master that was replaced; empty:
@@ -483,7 +480,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             of, known = self._ledger.get(ctx.instance, ("", _Known("", 0.0)))
         if of == name and known.until > ctx.clock() and (own is None or own.written is not None):
             return known.value
-        silent = f"the sidecar of {ctx.instance} is silent"
+        silent = f"the sidecar of pod {uid_of(pod)} is silent about {name}"
         try:
             entry = ledger_entry(self._sidecar(ctx, pod, key), name, beyond)
             self._since(silent, False)

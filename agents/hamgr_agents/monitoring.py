@@ -22,7 +22,7 @@ _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""
 _REPORTS_AGAIN_S = 10.0  # a kubelet, what the API server has not taken of a pod
 _OUTAGES_ADD_S = 60.0  # to a grace at most, however often the API server comes and goes
-_UNWATCHED_S = 300.0  # more than its interval between two monitors: somebody else has led meanwhile
+_UNWATCHED_S = 300.0  # more than its interval between two monitors: as when it was not managed meanwhile
 
 
 @dataclass(frozen=True, slots=True)

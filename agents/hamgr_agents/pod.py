@@ -222,6 +222,9 @@ class PodAgent(Agent):
         kept = super().to_record(params)
         return kept | {"template": essence(kept["template"])} if kept.get("template") else kept
 
+    def for_new_leader(self) -> Agent:
+        return type(self)()
+
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """``park`` and ``unpark``, by which the controller keeps a standby pod where it would need one; ``serves``, for
         `hamgr drill`."""

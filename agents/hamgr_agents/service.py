@@ -120,6 +120,9 @@ class ServiceAgent(Agent):
         self._lock = threading.Lock()
         self._lagging: dict[tuple[str, str], float] = {}  # (resource, node): since when, in monotonic seconds
 
+    def for_new_leader(self) -> Agent:
+        return type(self)()
+
     def start(self, ctx: ActionContext) -> ActionResult:
         """OK once the Service's endpoints show the pod on this node, and it alone, as ready.
 

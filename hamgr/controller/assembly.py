@@ -70,6 +70,7 @@ def assemble(
         deps.notice,
     )
     peers = Peers(deps.cache, deps.executor_deps.cluster, deps.now)
+    deps.registry.begin_term()
     executor = Executor(
         deps.registry,
         lambda result: post(OperationEnded(result)),

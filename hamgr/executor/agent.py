@@ -257,6 +257,11 @@ class Agent:
         missing = [p.name for p in self.metadata.parameters if p.required and not params.get(p.name)]
         return f"{' and '.join(missing)} is not known" if missing else ""
 
+    def for_new_leader(self) -> Agent:
+        """The agent that a daemon uses when it begins to lead. One that counts time between its actions gives a fresh
+        one: what it has seen in an earlier term says nothing about the time since."""
+        return self
+
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """Actions beyond OCF's that hamgr itself asks for, by name."""
         return {}

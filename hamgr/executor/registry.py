@@ -35,6 +35,11 @@ class Registry:
                 self._loaded[name] = self._load(name)
             return self._loaded[name]
 
+    def begin_term(self) -> None:
+        """This daemon leads from now on; see `Agent.for_new_leader`."""
+        with self._lock:
+            self._loaded = {name: agent.for_new_leader() for name, agent in self._loaded.items()}
+
     def specs(self) -> Mapping[str, AgentSpec]:
         """All agents in the words of the cluster file's reader. Raises UnknownAgent when one cannot be loaded."""
         return {name: self.get(name).metadata.spec(name) for name in self.names()}

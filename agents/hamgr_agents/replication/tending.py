@@ -38,6 +38,7 @@ _GONE = (
     *("truncated in the middle", "bogus data", "did not pass crc check", "max_allowed_packet", "reading log event"),
 )
 _FOREIGN = ("not in the master's binlog", "missing the GTID", "has diverged", "has probably diverged")
+_UNWATCHED_S = 300.0  # between two looks: who knows what was meanwhile
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -48,6 +49,7 @@ class Since:
 
     _began: dict[str, float] = field(default_factory=dict)
     _ended: dict[str, float] = field(default_factory=dict)
+    _asked: dict[str, float] = field(default_factory=dict)
     _guard: threading.Lock = field(default_factory=threading.Lock)
 
     def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
@@ -55,6 +57,10 @@ class Since:
         all along."""
         with self._guard:
             now = time.monotonic()
+            if now - self._asked.get(what, now) > _UNWATCHED_S:
+                self._began.pop(what, None)
+                self._ended.pop(what, None)
+            self._asked[what] = now
             if so:
                 self._ended.pop(what, None)
                 return now - self._began.setdefault(what, now)

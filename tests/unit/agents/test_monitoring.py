@@ -108,7 +108,7 @@ def test_an_api_server_that_comes_and_goes_adds_a_minute_at_most(world: World) -
     assert results == [Ocf.OK] * 7 + [Ocf.ERR_GENERIC]
 
 
-def test_what_was_seen_in_an_earlier_term_takes_nothing_from_the_grace(world: World) -> None:
+def test_what_was_seen_an_hour_ago_takes_nothing_from_the_grace(world: World) -> None:
     silent = Answer(trouble="it does not answer")
     world.judge(pod(), silent)
     world.now += 3600

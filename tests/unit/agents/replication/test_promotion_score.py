@@ -20,6 +20,7 @@ from hamgr_agents.replication.tending import State
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.registry import Registry
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, Peer
 from hamgr.kube.errors import NotFound
 
@@ -214,3 +215,20 @@ def test_a_witness_that_hears_nothing_gets_ready_for_a_failover_if_a_monitor_wou
     monkeypatch.setattr(agent, "_locate", Mock())
     result = agent.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
     assert (result.rc is Ocf.OK, stop.called) == (receives, stops)
+
+
+def test_an_error_that_is_seen_twice_with_hours_or_another_leader_between_has_not_lasted(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """A replica's data were replaced for one that it had had for a moment."""
+    registry, now = Registry(), [0.0]
+    monkeypatch.setattr("hamgr_agents.replication.tending.time", SimpleNamespace(monotonic=lambda: now[0]))
+
+    def lasts_s(after_s: float) -> float:
+        now[0] += after_s
+        agent: Any = registry.get("mariadb-replicated")
+        return float(agent._since("db:1 cannot read on", True))
+
+    assert [lasts_s(0), lasts_s(4), lasts_s(3600), lasts_s(4)] == [0, 4, 0, 4]
+    registry.begin_term()
+    assert lasts_s(4) == 0
