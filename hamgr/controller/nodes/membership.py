@@ -51,6 +51,7 @@ class NodeView:
     left: its hamgrd said goodbye since it was last a member (a clean stop).
     cleared: the fencer has seen a fenced node come back clean: restarted, or rid of the fenced pods and volumes.
     ready: Kubernetes' Ready condition; None when there is no such Node object.
+    deleted: there is no such object, though we see the Nodes.
     unknown: that condition is `Unknown`: the node controller's word, not the kubelet's.
     lease_age_s: seconds since the node's Lease was last *seen to change*, by our monotonic clock; None without one.
     answers: the kubelet's own port has answered us just now. silent_s: for how long each dial of that port has met
@@ -66,6 +67,7 @@ class NodeView:
     left: bool = False
     cleared: bool = False
     ready: bool | None = None
+    deleted: bool = False
     unknown: bool = False
     lease_age_s: float | None = None
     answers: bool = False
@@ -146,7 +148,7 @@ def _silent(view: NodeView, limits: Limits) -> bool:
 
 def _only_our_view(view: NodeView) -> bool:
     """Whether nothing at all is known, which says more about us than about the node."""
-    return view.ready is None and view.lease_age_s is None
+    return view.ready is None and view.lease_age_s is None and not view.deleted
 
 
 def judge_all(

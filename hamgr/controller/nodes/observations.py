@@ -247,6 +247,7 @@ class NodeObservations:
             left=node in self._goodbyes,
             cleared=cleared,
             ready=None if obj is None else bool(kube_nodes.ready(obj)),
+            deleted=obj is None and self._cache is not None and self._cache.seen_for_s(NODE) > 0,
             unknown=obj is not None and kube_nodes.condition(obj, "Ready").get("status") == "Unknown",
             lease_age_s=lease_age_s,
             answers=contact is not None and contact.answers,

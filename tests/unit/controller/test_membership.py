@@ -67,6 +67,11 @@ def test_a_node_of_which_nothing_at_all_is_known_is_not_declared_lost() -> None:
     assert judge(MembershipState.KUBELET, NodeView(), LIMITS) is MembershipState.KUBELET
 
 
+def test_one_whose_node_object_was_deleted_with_its_lease_is() -> None:
+    """So a cloud removes a machine that was shut down in good order. It stayed online for ever."""
+    assert judge(MembershipState.KUBELET, NodeView(deleted=True), LIMITS) is MembershipState.LOST
+
+
 def test_a_node_never_seen_alive_stays_unseen() -> None:
     assert judge(MembershipState.UNSEEN, SILENT, LIMITS) is MembershipState.UNSEEN
     assert judge(MembershipState.UNSEEN, ALIVE, LIMITS) is MembershipState.KUBELET
