@@ -10,7 +10,7 @@ import json
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
@@ -19,7 +19,15 @@ from hamgr.backoff import doubled
 from hamgr.batching import BatchedReads
 from hamgr.kube import telling
 from hamgr.kube.connection import Connection, KubeConfig
-from hamgr.kube.errors import KubeError, Unauthorized, Unavailable, from_failure, from_status, from_watch_event
+from hamgr.kube.errors import (
+    BadConfiguration,
+    KubeError,
+    Unauthorized,
+    Unavailable,
+    from_failure,
+    from_status,
+    from_watch_event,
+)
 from hamgr.kube.gate import Gate
 from hamgr.kube.objects import SECRET, Obj
 from hamgr.masking import READ
@@ -297,6 +305,11 @@ class Kube:
         except Unauthorized:
             if not self._connection.renew():
                 raise
+        except KubeError as error:
+            if error.reason == "TLS":  # its authority may have been replaced: the next request tells
+                with suppress(BadConfiguration):
+                    self._connection.renew()
+            raise
         return self._exchange(method, path, body, params, media, timeout_s)
 
     def _exchange(

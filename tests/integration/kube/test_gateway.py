@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import socket
+import ssl
 import threading
 import time
 from collections.abc import Callable
+from contextlib import closing
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
@@ -23,6 +28,7 @@ from hamgr.kube.errors import (
     Forbidden,
     Gone,
     Invalid,
+    KubeError,
     NotFound,
     Unauthorized,
     Unavailable,
@@ -173,6 +179,38 @@ def test_rotated_credentials_are_read_again(
         gateway.get(f"{PODS}/a")
     path.write_text(path.read_text().replace("old", "new"))
     assert gateway.get(f"{PODS}/a") == {"kind": "Pod"}
+
+
+def test_a_rotated_authority_is_read_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A handshake that fails brings no 401."""
+    monkeypatch.setattr("hamgr.kube.connection._RELOAD_S", 0.0)
+    former, present, path = trustme.CA(), trustme.CA(), tmp_path / "kubeconfig"
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    present.issue_cert("127.0.0.1").configure_cert(context)
+    server = HTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler)
+    server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+
+    def trust(authority: trustme.CA) -> None:
+        data = base64.b64encode(authority.cert_pem.bytes()).decode()
+        cluster = {"server": f"https://127.0.0.1:{server.server_port}", "certificate-authority-data": data}
+        named = {
+            "clusters": [{"name": "a", "cluster": cluster}],
+            "contexts": [{"name": "a", "context": {"cluster": "a"}}],
+        }
+        path.write_text(json.dumps({"current-context": "a", **named}))
+
+    def meets(gateway: Kube) -> object:
+        with pytest.raises(KubeError) as caught:
+            gateway.ready(5)
+        return caught.value.code or caught.value.reason
+
+    trust(former)
+    with server, closing(Kube(KubeConfig(kubeconfig=path))) as gateway:
+        assert meets(gateway) == "TLS"
+        trust(present)
+        assert [meets(gateway), meets(gateway)] == ["TLS", HTTPStatus.NOT_IMPLEMENTED]
+        server.shutdown()
 
 
 def test_nobody_listens(open_kube: Callable[..., Kube]) -> None:
