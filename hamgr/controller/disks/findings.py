@@ -66,6 +66,17 @@ def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj
             yield Finding("busy-workload", text, resource=resource)
 
 
+def missing_workloads(lenders: Mapping[str, Source], missing: Collection[Source]) -> Iterator[Finding]:
+    """Workloads that are to lend their template and do not exist: nothing else tells before the next start."""
+    for resource, source in lenders.items():
+        if source in missing:
+            text = (
+                f"{source[1]} in namespace {source[0]}, whose template {resource} uses, does not exist: {resource} "
+                "can neither start nor fail over until it is applied"
+            )
+            yield Finding("missing-workload", text, resource=resource)
+
+
 @dataclass(frozen=True, slots=True)
 class Sharing:
     """A disk that the pods of several resources write to. first: who may have it; others: who is not started."""
@@ -113,7 +124,8 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
         return (
             f"claim {told} is being deleted: its last pod keeps it, kubelets refuse new ones, so nothing can fail "
             f"over. Keep the data: {RETAIN.format(pv=named)}, then a new claim with volumeName {named} (clear the "
-            "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file"
+            "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file. If it is meant to "
+            "go, as for a restore: `hamgr disable` and `hamgr unmanage` what uses it"
         )
     if pv is not None and is_terminating(pv):
         return (

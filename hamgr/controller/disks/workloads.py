@@ -50,6 +50,11 @@ class Workloads:
         with self._lock:
             return dict(self._known)
 
+    def missing(self) -> set[Source]:
+        """All that was read and did not exist."""
+        with self._lock:
+            return self._read_once - self._known.keys()
+
     def have_read(self, sources: Iterable[Source]) -> bool:
         """Whether the API server has said of each of them whether it exists, and what it is."""
         with self._lock:

@@ -19,6 +19,7 @@ from hamgr.controller.disks.findings import (
     doomed_disks,
     doubled_disks,
     foreign_users,
+    missing_workloads,
     reclaim_policies,
     shared_disk_findings,
     shared_disks,
@@ -73,6 +74,12 @@ def test_a_workload_that_makes_pods_of_its_own_is_a_warning(replicas: int | None
     assert "`kubectl -n default scale deployment/db --replicas=0`" in found.text
     assert list(busy_workloads({"db": source}, {source: {"spec": {"replicas": 0}}})) == []
     assert list(busy_workloads({"db": source}, {})) == []
+
+
+def test_a_workload_that_is_gone_is_told_before_a_failover_needs_its_template() -> None:
+    source = ("default", "deployment/db")
+    (found,) = missing_workloads({"db": source, "web": ("default", "deployment/web")}, {source})
+    assert "does not exist: db can neither start nor fail over" in found.text
 
 
 def test_nobody_is_told_to_scale_down_what_deletes_its_claims_then() -> None:
