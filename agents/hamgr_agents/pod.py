@@ -667,7 +667,7 @@ class PodAgent(Agent):
         except TemplateError as error:
             return ActionResult(Ocf.ERR_CONFIGURED, str(error))
         existing = find(access(ctx).kube, name_of(wanted), ctx.text("namespace"))
-        if existing is not None and is_ours(existing, ctx.cluster, ctx.name) and is_rejected(existing):
+        if existing is not None and is_ours(existing, ctx.cluster, ctx.name) and _is_spent(existing):
             _send_away(ctx, existing)
             return ActionResult(Ocf.ERR_GENERIC, judge_pod(existing).why)
         leftover = existing if existing is not None and self._is_leftover(ctx, existing) else None
@@ -793,6 +793,12 @@ def _is_outdated_standby(pod: Obj, wanted: Obj) -> bool:
         return False
     lent = ANNOTATION_LENT in annotations_of(wanted) and claims_of(pod) == claims_of(wanted)
     return is_parked(pod) or not lent
+
+
+def _is_spent(pod: Obj) -> bool:
+    """Whether its kubelet has refused it, or ended it while it was parked: for an eviction or a shutdown, it may say of
+    containers that never began that they have ended."""
+    return is_rejected(pod) or (ANNOTATION_PARKED in annotations_of(pod) and has_ended(pod))
 
 
 def _is_outdated(pod: Obj, wanted: Obj) -> bool:

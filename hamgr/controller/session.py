@@ -112,7 +112,7 @@ class LeaderSession:
         targets, disks = FenceTargets(parts), Disks(parts, deps.cache, workloads)
         guard = FenceGuard(parts, store, deps.cache, disks.holding_fence)
         fences = make_fences(parts, deps, self._past, self._background, guard, targets, post)
-        self._parking = Parking(parts, fences, deps.cache, self._questions.submit)
+        self._parking = Parking(parts, fences, deps.cache, self._questions.submit, workloads.known)
         self._disk_care = DiskCare(parts, disks, deps.cache, workloads)
         self._leader = Leader(
             *(parts, fences, targets, disks),

@@ -13,7 +13,7 @@ disks only whose driver is trusted to detach at the storage (`fencing.drivers`):
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
 from datetime import datetime
@@ -28,6 +28,8 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, Cib, Primitive
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.apart import Submit
+from hamgr.controller.disks.pod_specs import source_of
+from hamgr.controller.disks.workloads import Source
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
@@ -40,6 +42,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import back_at
 from hamgr.kube.objects import (
+    ANNOTATION_LENT,
     LABEL_CLUSTER,
     LABEL_RESOURCE,
     NODE,
@@ -47,13 +50,15 @@ from hamgr.kube.objects import (
     PV,
     PVC,
     Obj,
+    annotations_of,
     home_of,
     instance_of,
     is_terminating,
+    lent_template,
     name_of,
     namespace_of,
 )
-from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
+from hamgr.kube.pods import PodState, has_ended, is_parked, judge_pod, node_of
 from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, in_use, volume_of, written_sources
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
@@ -63,6 +68,7 @@ _BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise 
 _SOON_S = 1.0  # while one standby gives way to another
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
 _UNSURE_S = 600.0  # after its return, for so long a kubelet may turn out not to have
+_REPLACE_S = 60.0  # between two pods that take the place of a useless one: a full node refuses each
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
@@ -94,7 +100,7 @@ def is_warm(pod: Mapping[str, Any], cache: Cache, host: HostView) -> bool:
     """Whether a parked pod would start as soon as its disk is attached: its kubelet works, has reported the disk in
     use, and has nothing left of an earlier mount. host: how its node's machine is."""
     node = cache.get(NODE, node_of(pod))
-    if node is None or is_terminating(pod) or host.kubelet:
+    if node is None or is_terminating(pod) or has_ended(pod) or host.kubelet:
         return False
     reported = in_use(node)
     disks = list(_disks(pod, cache))
@@ -134,7 +140,16 @@ def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
 class Parking:
     """Keeps one parked pod for each resource that can have one. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences, cache: Cache | None, submit: Submit) -> None:
+    def __init__(
+        self,
+        parts: Parts,
+        fences: Fences,
+        cache: Cache | None,
+        submit: Submit,
+        workloads: Callable[[], Mapping[Source, Obj]] = dict,
+    ) -> None:
+        """workloads: as `Workloads.known`."""
+        self._workloads = workloads
         self._submit = submit
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -157,6 +172,7 @@ class Parking:
         self._under_way_since = -inf
         self._successors: dict[tuple[str, bool], tuple[Cib, _Answer]] = {}  # see `_without`
         self._asked_at = -inf  # since when these answers were gathered
+        self._replaced_at: dict[str, float] = {}  # resource: when a useless standby of it was last sent away
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
@@ -311,7 +327,8 @@ class Parking:
             self._wanted[primitive.id] = wanted.node
         parked, warm = {node_of(pod) for pod in pods if is_parked(pod)}, self._warm(pods, cache)
         staying = {node_of(pod) for pod in pods if is_parked(pod) and not is_terminating(pod)}
-        warming = [node for node in sorted(staying.difference(warm)) if self._may_warm(node)]
+        ended = {node_of(pod) for pod in pods if has_ended(pod)}
+        warming = [node for node in sorted(staying.difference(warm, ended)) if self._may_warm(node)]
         able = wanted is not None and self._could_mount(wanted.node, pods, cache)
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
         is_unsettled = len(stay) > 1 or bool((stay & parked) - staying)
@@ -321,8 +338,23 @@ class Parking:
         if wanted is None or not able:
             return
         # Of one that is there the agent reads the events, and sends it away if its kubelet refuses it the disk.
-        if wanted.node not in parked or self._unseen_for_s(wanted.node, cache) < _UNSURE_S:
+        there = [pod for pod in pods if node_of(pod) == wanted.node and is_parked(pod)]
+        if not there or self._unseen_for_s(wanted.node, cache) < _UNSURE_S or self._is_to_replace(primitive, there[0]):
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
+
+    def _is_to_replace(self, primitive: Primitive, pod: Obj) -> bool:
+        """Whether it is time to do so with a standby that its kubelet has refused or evicted, or whose workload lends
+        another template by now."""
+        source = source_of(primitive)
+        workload = None if source is None else self._workloads().get(source)
+        is_outdated = workload is not None and annotations_of(pod).get(ANNOTATION_LENT) != lent_template(workload)
+        if (
+            not (is_outdated or has_ended(pod))
+            or self._clock() < self._replaced_at.get(primitive.id, -inf) + _REPLACE_S
+        ):
+            return False
+        self._replaced_at[primitive.id] = self._clock()
+        return True
 
     def _without(self, node: str, *, ruled: bool) -> _Answer:
         """`successors`: one answer does for all that runs on a node until all were looked after, and from then on for

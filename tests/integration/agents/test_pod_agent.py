@@ -1004,6 +1004,20 @@ def parked_beside(world: ScriptedCluster, context: Context, agent: PodAgent) -> 
     return replace(context("db", "n1", template=WITH_DISK), meta={"parked_may_stay": ""})
 
 
+def test_a_parked_pod_that_its_kubelet_has_evicted_makes_way_for_another(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    parked_beside(world, context, agent)
+    evicted = pod(world.kube, "db-n2")
+    unknown = {"name": "main", "state": {"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}}}
+    evicted["status"] = {"phase": "Failed", "reason": "Evicted", "containerStatuses": [unknown]}
+    monkeypatch.setattr(
+        "hamgr_agents.pod.find", lambda *_: evicted | {"metadata": pod(world.kube, "db-n2")["metadata"]}
+    )
+    agent.perform("park", context("db", "n2", template=WITH_DISK))
+    wait_until(lambda: gone(world.kube, "db-n2"))
+
+
 def test_a_stop_ends_the_parked_pod_before_it_lets_go_of_the_disk(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:

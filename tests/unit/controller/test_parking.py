@@ -18,7 +18,7 @@ from hamgr.controller.standby.parking import Parking, to_stay
 from hamgr.controller.state.in_flight import PARK
 from hamgr.fencer.reasons import reason
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import NODE, POD, PV, PVC
+from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, lent_template
 from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
 from hamgr.store.values import Change, Entry
@@ -229,6 +229,26 @@ def test_it_looks_again_when_something_has_changed_or_after_ten_seconds() -> Non
     world.cluster_state.set_membership("n3", MembershipState.LOST)
     assert looks()
     assert not looks()
+
+
+@pytest.mark.parametrize("why", ["", "evicted", "outdated"])
+def test_a_standby_that_is_of_no_use_is_replaced_once_a_minute(why: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Where the node's hamgrd had looked for leftovers, nobody was asked about a pod that was there."""
+    world = World.at_rest(THEN_N2.replace('image: "db:1"', "template_from: deployment/db"))
+    world.observations.note([Change("hosts/n2", Entry(HostView().to_json(), 1, 1))])
+    workload = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "db:2"}]}}}}
+    active, standby, pods = _pod("n1", parked=False), _pod("n2", parked=True), Pods()
+    standby["metadata"]["annotations"][ANNOTATION_LENT] = "earlier" if why == "outdated" else lent_template(workload)
+    standby["status"] |= {"phase": "Failed", "reason": "Evicted"} if why == "evicted" else {}
+    monkeypatch.setattr(pods, "list", lambda *_, **__: [active, standby])
+    cache: Any = pods
+    parking = Parking(
+        world.parts, world.leader.fences, cache, at_once, lambda: {("default", "deployment/db"): workload}
+    )
+    for _ in range(7):
+        parking.advance()
+        world.time += 10
+    assert [(op.task, op.node) for op in world.executor.in_flight] == ([("park", "n2")] * 2 if why else [])
 
 
 def test_a_busy_leader_does_not_park() -> None:
