@@ -148,8 +148,7 @@ class Leader:
     def operation_ended(self, result: OpResult) -> None:
         """Record an action's result and go on with the transition, or leave it; see `catch_up`."""
         self._put_off.append(partial(self._take_result, result))
-        if not self._answers.awaited:
-            self.catch_up()
+        self.catch_up_unless_deciding()
 
     def _take_result(self, result: OpResult) -> None:
         self._results.take(result)
@@ -158,8 +157,7 @@ class Leader:
     def fence_changed(self, record: FenceRecord) -> None:
         """Take a fence's progress, as a result is; a node that was fenced is down with nothing on it."""
         self._put_off.append(partial(self._fence_progress.take, record))
-        if not self._answers.awaited:
-            self.catch_up()
+        self.catch_up_unless_deciding()
 
     @property
     def has_put_off(self) -> bool:
@@ -171,6 +169,11 @@ class Leader:
         answer void. Nothing else that changes the records may pass them: no order, no cluster file, no lost node."""
         while self._put_off:
             self._put_off.pop(0)()
+
+    def catch_up_unless_deciding(self) -> None:
+        """The same, unless a decision waits for the scheduler's answer."""
+        if not self._answers.awaited:
+            self.catch_up()
 
     def prepare_for_request(self, *, only_asks: bool) -> None:
         """Have it judged by all that has happened; a mere question does not disturb the scheduler for that."""
@@ -221,8 +224,7 @@ class Leader:
         """Judge the nodes, ask the scheduler if something has changed, and go on with the transition, on paper: nothing
         is written and nothing begins. What is asked meanwhile (whether a node is back, a device works) changes nothing.
         """
-        if not self._answers.awaited:
-            self.catch_up()
+        self.catch_up_unless_deciding()
         self._judge_nodes()
         if self._cluster.configuration is None or self._cluster_state.is_behind:
             return Ready(self._cluster_state.unwritten)

@@ -270,8 +270,7 @@ class LeaderSession:
         cache = self._deps.cache
         if cache is None:
             return
-        if not self._parts.answers.awaited:
-            self._leader.catch_up()  # what goes wrong in that has to end the session
+        self._leader.catch_up_unless_deciding()  # what goes wrong in that has to end the session
         now, changes = self._deps.clock(), cache.changes(POD)
         try:
             since = now - self._audited_at

@@ -42,8 +42,9 @@ class Disks:
         disks = self.of(cib, cache)
         yield from findings.doomed_disks(disks)
         yield from findings.foreign_users(cache.list(POD), disks, self._cluster_name)
-        yield from findings.busy_workloads(lenders(cib), self._workloads.known())
-        yield from findings.missing_workloads(lenders(cib), self._workloads.missing())
+        lent_by = lenders(cib)
+        yield from findings.busy_workloads(lent_by, self._workloads.known())
+        yield from findings.missing_workloads(lent_by, self._workloads.missing())
         yield from findings.doubled_disks(disks, cache.list(PV))
         yield from findings.shared_disk_findings(self.shared(cib))
 
