@@ -177,17 +177,17 @@ def test_a_frozen_server_makes_knowledge_old_and_a_thawed_one_new(
 ) -> None:
     monkeypatch.setattr("hamgr.kube.cache._BREAK_S", 1.0)
     gateway = open_kube(proxy.url, read_timeout_s=0.5)
+    opened_at = time.monotonic()  # the first list counts from when it was asked for
     cache = open_cache(gateway, kinds=(POD,), window_s=30)
     assert cache.wait_synced(5)
-    synced_at = time.monotonic()
     wait_until(lambda: cache.staleness_s(POD) < 0.3)
     proxy.freeze()
     wait_until(lambda: cache.staleness_s(POD) > 1.0)
     assert cache.seen_for_s(POD) == cache.back_for_s(POD) == 0.0
     proxy.thaw()
     wait_until(lambda: cache.staleness_s(POD) < 0.5)
-    assert cache.seen_for_s(POD) < time.monotonic() - synced_at - 0.5  # counted anew from the break on
-    assert cache.back_for_s(POD) < time.monotonic() - synced_at - 0.5
+    assert cache.seen_for_s(POD) < time.monotonic() - opened_at - 1.0  # counted anew from the break on
+    assert cache.back_for_s(POD) < time.monotonic() - opened_at - 1.0
 
 
 def test_an_outage_of_the_server_is_survived_and_nothing_is_missed(
