@@ -5,7 +5,7 @@ from __future__ import annotations
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import NODE, POD, Obj, pod_name, uid_of
-from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours, node_of
+from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours, node_of, on_node
 from hamgr.kube.volumes import UnboundClaim, UnusableVolume, Volume, claims_of, in_use, users_of_claim, written_sources
 from hamgr_agents.observation import access, ask_for, volume_behind, why_held, why_not_gone
 
@@ -69,7 +69,7 @@ def _end_was_seen(ctx: ActionContext) -> bool:
 def _volumes_left(ctx: ActionContext, pod: Obj) -> tuple[list[Volume], list[str]]:
     """What the pod may still write to: disks whose release the node tells of, and names of volumes without such."""
     namespace = ctx.text("namespace")
-    others = access(ctx).kube.list(POD.collection(namespace), field_selector=f"spec.nodeName={ctx.node}").items
+    others = on_node(access(ctx).kube, ctx.node, namespace)
     disks, silent = [], list(written_sources(pod))
     for claim in claims_of(pod):
         if users_of_claim(others, namespace, claim):

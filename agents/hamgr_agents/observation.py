@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
@@ -12,9 +12,11 @@ from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound, Unavailable
 from hamgr.kube.nodes import boot_id
-from hamgr.kube.objects import NODE, PV, PVC, Kind, Obj, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, name_of, namespace_of, uid_of
 from hamgr.kube.parked import PATIENCE_S, Clearing, Disks, Owner
+from hamgr.kube.pods import on_node
 from hamgr.kube.volumes import Volume, attach_required, in_use, resolve_claim, resolve_pv, volume_of
+from hamgr_agents.rivals import Rival
 
 if TYPE_CHECKING:
     from hamgr.kube.cache import Cache
@@ -60,6 +62,21 @@ def ask_for(ctx: ActionContext, kind: Kind, name: str, namespace: str = "") -> O
         return access(ctx).kube.get(kind.path(name, namespace), timeout_s=max(min(_ASK_S, ctx.left_s() / 2), 0.1))
     except NotFound:
         return None
+
+
+def find_rival(
+    ctx: ActionContext, namespaces: Collection[str], judge: Callable[[list[Obj]], Rival | None], *, only_here: bool
+) -> Rival | None:
+    """What `judge` finds among the pods of these namespaces, as the API server has them now. Raises KubeError.
+
+    only_here: the disk has to be attached to be used, and no other node has it. A pod elsewhere that is too new for the
+    watch cannot write then, so the node's own are enough to ask for: a namespace may have thousands.
+    """
+    via = access(ctx)
+    is_fresh = via.cache.staleness_s(POD) <= _FRESH_S
+    if only_here and is_fresh and not judge([pod for space in namespaces for pod in via.cache.list(POD, space)]):
+        return judge([pod for space in namespaces for pod in on_node(via.kube, ctx.node, space)])
+    return judge([pod for space in namespaces for pod in via.kube.list(POD.collection(space)).items])
 
 
 def volume_behind(ctx: ActionContext, namespace: str, claim: str) -> Volume:

@@ -76,7 +76,18 @@ from hamgr.kube.volumes import (
 )
 from hamgr_agents.departure import why_it_may_start, why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
-from hamgr_agents.observation import Due, access, ask_for, clearing, look_up, no_kubelet, settle, volume_behind, waiting
+from hamgr_agents.observation import (
+    Due,
+    access,
+    ask_for,
+    clearing,
+    find_rival,
+    look_up,
+    no_kubelet,
+    settle,
+    volume_behind,
+    waiting,
+)
 from hamgr_agents.parking import let_it_wait, standby_in_the_way, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
@@ -449,16 +460,16 @@ class PodAgent(Agent):
 
         watched: as the watch has told of them, which costs no request and allows nothing.
         """
-        via, namespace = access(ctx), ctx.text("namespace")
         claims, attached = self._contested(ctx, pod)
-        if not claims:
-            return None
-        pods: list[Obj] = []
-        for space in {space for space, _ in claims}:
-            pods += via.cache.list(POD, space) if watched else via.kube.list(POD.collection(space)).items
-        own = [(namespace, name_of(pod))]
-        found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached)
-        return found[0] if found else None
+        namespaces, own = {namespace for namespace, _ in claims}, [(ctx.text("namespace"), name_of(pod))]
+
+        def judge(pods: list[Obj]) -> Rival | None:
+            found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached)
+            return found[0] if found else None
+
+        if watched:
+            return judge([known for namespace in namespaces for known in access(ctx).cache.list(POD, namespace)])
+        return find_rival(ctx, namespaces, judge, only_here=len(claims) == 1 and attached == {ctx.node})
 
     def _contested(self, ctx: ActionContext, pod: Obj) -> tuple[list[tuple[str, str]], set[str]]:
         """The single-writer claims of a pod, with others that have the same disks, and the nodes that these are at."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import ClassVar
 
 from hamgr.batching import BatchedReads
@@ -41,7 +42,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import delete_gracefully, has_run, is_parked, node_of
+from hamgr.kube.pods import delete_gracefully, has_run, is_parked, node_of, on_node
 from hamgr.kube.volumes import (
     Attachment,
     UnboundClaim,
@@ -67,6 +68,7 @@ from hamgr_agents.observation import (
     ask_for,
     clearing,
     dead_mount,
+    find_rival,
     look_up,
     no_kubelet,
     settle,
@@ -322,13 +324,15 @@ class VolumeAgent(Agent):
         found = attachments(kube, volume)
         elsewhere = next((a for a in found if a.node != ctx.node), None)
         here = next((a for a in found if a.node == ctx.node), None)
-        # While it waits for the driver, the watch tells whether to list all pods again.
-        waits = volume in asked_for and here is not None
-        may_have_rival = not waits or self._rival(ctx, found, cache.list(POD, ctx.text("namespace")))
-        if may_have_rival and (rival := self._rival(ctx, found, self._all_users(ctx))) is not None:
-            why = f"{volume.pv} has another user: {rival}"
-            return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
-        if not waits and not attach_required(kube, volume.driver):
+        # While it waits for the driver, the watch tells whether to look again.
+        waits, namespace = volume in asked_for and here is not None, ctx.text("namespace")
+        attaches = waits or attach_required(kube, volume.driver)
+        if not waits or self._rival(ctx, found, cache.list(POD, namespace)):
+            judge = partial(self._rival, ctx, found)
+            if (rival := find_rival(ctx, [namespace], judge, only_here=attaches and elsewhere is None)) is not None:
+                why = f"{volume.pv} has another user: {rival}"
+                return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
+        if not attaches:
             return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
         if elsewhere is not None:
             holder = self._holder(ctx, elsewhere)
@@ -397,8 +401,7 @@ class VolumeAgent(Agent):
 
     def _holder(self, ctx: ActionContext, attachment: Attachment) -> str:
         """Who keeps the disk on another node for good; empty: it will come free, or a parked pod was told to go."""
-        users = [pod for pod in self._all_users(ctx) if node_of(pod) == attachment.node]
-        for pod in users:
+        for pod in _users_on(ctx, attachment.node):
             if is_terminating(pod):
                 continue
             if not is_parked(pod):
@@ -409,7 +412,7 @@ class VolumeAgent(Agent):
     def _take_back(self, ctx: ActionContext, volume: Volume, left: Attachment) -> None:
         """Detach a disk that was left on a node (by the late request of a past leader, say) where no pod uses it, once
         that node is proved not to have it mounted: nobody else would ever do it."""
-        if left.leaving or any(node_of(pod) == left.node for pod in self._all_users(ctx)):
+        if left.leaving or _users_on(ctx, left.node):
             return
         if not why_held(ctx, volume, left.node):
             delete_attachment(access(ctx).kube, left.name, left.uid, left.revision)
@@ -434,7 +437,7 @@ class VolumeAgent(Agent):
         here = next((a for a in attachments(kube, volume) if a.node == ctx.node), None)
         if here is not None and here.leaving:
             return f"the driver has not confirmed the detachment{_said(here.detach_error)}"
-        if users := [pod for pod in self._all_users(ctx) if node_of(pod) == ctx.node]:
+        if users := _users_on(ctx, ctx.node):
             return self._step_towards_end(ctx, users[0])
         if here is None and attach_required(kube, volume.driver):
             return ""
@@ -463,16 +466,17 @@ class VolumeAgent(Agent):
         why = no_kubelet(ctx)
         if not why or not any(a.node == ctx.node and not a.leaving for a in attachments(access(ctx).kube, volume)):
             return ""
-        here = (pod for pod in self._all_users(ctx) if node_of(pod) == ctx.node and _was_parked(ctx, pod))
+        here = (pod for pod in _users_on(ctx, ctx.node) if _was_parked(ctx, pod))
         return next((f"pod {name_of(pod)} cannot be ended: {why}" for pod in here), "")
 
     def _users(self, ctx: ActionContext) -> list[Obj]:
-        return [pod for pod in self._all_users(ctx) if node_of(pod) == ctx.node and not is_parked(pod)]
+        return [pod for pod in _users_on(ctx, ctx.node) if not is_parked(pod)]
 
-    def _all_users(self, ctx: ActionContext) -> list[Obj]:
-        """The pods that use the claim, as the API server has them now."""
-        namespace = ctx.text("namespace")
-        return users_of_claim(access(ctx).kube.list(POD.collection(namespace)).items, namespace, ctx.text("claim"))
+
+def _users_on(ctx: ActionContext, node: str) -> list[Obj]:
+    """The pods of a node that use the claim, as the API server has them now."""
+    namespace = ctx.text("namespace")
+    return users_of_claim(on_node(access(ctx).kube, node, namespace), namespace, ctx.text("claim"))
 
 
 def _was_parked(ctx: ActionContext, pod: Obj) -> bool:

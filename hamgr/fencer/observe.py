@@ -21,7 +21,6 @@ from hamgr.kube.objects import (
     DEPLOYMENT,
     LABEL_ROLE,
     NODE,
-    POD,
     PV,
     PVC,
     ROLE_ACTIVE,
@@ -67,7 +66,7 @@ class Discovery:
 def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
     """Find the target's pods, volumes and attachments. Raises KubeError."""
     node = see_node(kube, target.node)
-    on_node = kube.list(POD.collection(), field_selector=f"spec.nodeName={target.node}").items
+    on_node = pods.on_node(kube, target.node)
     chosen = [pod for pod in on_node if _is_target(pod, target, cluster)]
     finder = _VolumeFinder(kube, target)
     for pod in chosen:
@@ -165,8 +164,7 @@ def _pods_by_name(kube: Kube, record: FenceRecord) -> list[Obj | None]:
     """What is under the names of the record's pods, as far as it is on that node: one request, however many."""
     if len(record.pods) <= _FEW:
         return [pods.find(kube, pod.name, pod.namespace) for pod in record.pods]
-    listed = kube.list(POD.collection(), field_selector=f"spec.nodeName={record.target.node}").items
-    found = {(namespace_of(pod), name_of(pod)): pod for pod in listed}
+    found = {(namespace_of(pod), name_of(pod)): pod for pod in pods.on_node(kube, record.target.node)}
     return [found.get((pod.namespace, pod.name)) for pod in record.pods]
 
 

@@ -377,6 +377,11 @@ def of_resource(kube: Kube, cluster: str, instance: str, namespace: str) -> list
     return kube.list(POD.collection(namespace), label_selector=selector).items
 
 
+def on_node(kube: Kube, node: str, namespace: str = "") -> list[Obj]:
+    """The pods of a node as the API server has them now; without a namespace those of all."""
+    return kube.list(POD.collection(namespace), field_selector=f"spec.nodeName={node}").items
+
+
 def delete_gracefully(kube: Kube, pod: Mapping[str, Any], grace_s: int | None = None) -> None:
     """Have the kubelet stop this very pod, in its own grace period or the given one. One that is gone already is no
     error.

@@ -15,6 +15,7 @@ from hamgr_agents.volume import VolumeAgent
 
 from hamgr.executor.agent import ActionContext, ActionTimeout
 from hamgr.executor.ocf import Ocf
+from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import (
@@ -105,15 +106,45 @@ def test_never_takes_the_disk_from_a_running_pod(world: ScriptedCluster, context
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-def test_not_beside_a_foreign_user_even_of_the_same_node(world: ScriptedCluster, context: Context, node: str) -> None:
+def test_not_beside_a_foreign_user_even_of_the_same_node(
+    world: ScriptedCluster, context: Context, cache: Cache, node: str
+) -> None:
     volume = world.add_volume("data")
     world.script.not_attaching = True  # the pod waits for its volume: nothing is attached yet
     world.kube.post(POD.collection("default"), user_pod("backup", node))
+    wait_until(lambda: cache.get(POD, "backup", "default"))
     result = AGENT.perform("start", context("disk", "n1", claim="data"))
     assert result.rc is Ocf.ERR_GENERIC
     assert "backup" in result.reason  # by its claim, or by the attachment that its node may have by now
     assert f"on {node}" in result.reason
     assert ("n1", True) not in where(world.kube, volume)
+
+
+@pytest.mark.parametrize(("node", "why"), [("n1", "same node"), ("n2", "old watch"), ("n2", "no attachments")])
+def test_a_user_that_could_write_is_found_though_the_watch_has_not_told_of_it(
+    world: ScriptedCluster, context: Context, cache: Cache, monkeypatch: pytest.MonkeyPatch, node: str, why: str
+) -> None:
+    world.add_volume("data")
+    world.script.not_attaching = True
+    monkeypatch.setattr(cache, "list", lambda *_: [])
+    monkeypatch.setattr(cache, "staleness_s", lambda *_: 9.0 if why == "old watch" else 0.0)
+    monkeypatch.setattr("hamgr_agents.volume.attach_required", lambda *_: why != "no attachments")
+    monkeypatch.setattr("hamgr_agents.volume.attachments", lambda *_: [])
+    world.kube.post(POD.collection("default"), user_pod("backup", node))
+    result = AGENT.perform("start", context("disk", "n1", timeout_s=3, claim="data"))
+    assert result.rc is Ocf.ERR_GENERIC
+    assert f"has another user: pod default/backup on {node}" in result.reason
+
+
+def test_a_start_and_a_stop_ask_for_the_pods_of_their_node_alone(
+    world: ScriptedCluster, context: Context, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.add_volume("data")
+    asked, real = set(), world.kube.list
+    monkeypatch.setattr(world.kube, "list", lambda path, **by: asked.add((path, *by.values())) or real(path, **by))
+    for task in ("start", "stop"):
+        assert AGENT.perform(task, context("disk", "n1", claim="data")).rc is Ocf.OK
+    assert {tuple(by) for path, *by in asked if path == POD.collection("default")} == {("spec.nodeName=n1",)}
 
 
 def unbound_claim(world: ScriptedCluster, provisioner: str) -> None:
