@@ -3,6 +3,8 @@
 No watch is trusted to be alive. Three things together bound the silence: TCP keep-alive (a vanished peer), a probe of
 the API server each second (a hung one), and windows that the server has to end (a stream that was forgotten). What the
 cache says is a reason to act, never a proof: proofs are read from the API server itself.
+
+Of the pods, which may be thousands, only those with hamgr's labels and the users of claims are kept.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
+    LABEL_CLUSTER,
     LABEL_RESOURCE,
     LEASE,
     NODE,
@@ -40,7 +43,7 @@ from hamgr.kube.objects import (
     revision_of,
 )
 from hamgr.kube.pods import node_of
-from hamgr.kube.volumes import attached_pv
+from hamgr.kube.volumes import attached_pv, claims_of
 
 T = TypeVar("T")
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
@@ -56,7 +59,8 @@ _LONGEST_BACKOFF_S = 2.0
 _WAIT_SLICE_S = 0.25
 _SPREAD_S = 0.002  # by which one who waits looks later, for each other one who does
 _BREAK_S = 5.0
-_LAST_SEEN = 1000  # deleted objects remembered a kind
+_REMEMBERED = (POD, VOLUME_ATTACHMENT)  # after their deletion
+_LAST_SEEN = 1000  # of each of these kinds
 _VANISHED = "VANISHED"  # deleted while we did not look: what is known of it is older than its end
 _ENDS = ("DELETED", _VANISHED)
 _INDEXES: Mapping[Kind, Callable[[Obj], str]] = {
@@ -79,7 +83,7 @@ class Departure:
 
 
 class Cache:
-    """All objects of the watched kinds, kept current by one thread a kind and one that probes the server.
+    """The objects of the watched kinds, kept current by one thread a kind and one that probes the server.
 
     ``clock`` is monotonic seconds. Callbacks must be quick; what one raises is logged and dropped.
     """
@@ -393,12 +397,18 @@ class _Reflector:
             self.objects[key] = obj
             return old
         now = self._clock()
-        self.partings.pop(key, None)
-        witnessed = change != _VANISHED
-        self.partings[key] = _Parting(obj, now, self._leaving_since.pop(key, now), witnessed)
-        if len(self.partings) > _LAST_SEEN:
-            self.partings.pop(next(iter(self.partings)))
+        parting = _Parting(obj, now, self._leaving_since.pop(key, now), witnessed=change != _VANISHED)
+        if self.kind in _REMEMBERED:
+            self._remember(key, parting)
         return self.objects.pop(key)
+
+    def _remember(self, key: tuple[str, str], parting: _Parting) -> None:
+        """Others' pods are forgotten first, however many come and go: one of ours may run on without its object."""
+        self.partings.pop(key, None)
+        if len(self.partings) >= _LAST_SEEN:
+            others = (name for name, known in self.partings.items() if not _is_labeled(known.obj))
+            del self.partings[next(others, next(iter(self.partings)))]
+        self.partings[key] = parting
 
     def _reindex(self, key: tuple[str, str], obj: Obj | None) -> None:
         index_of, old = _INDEXES.get(self.kind), self.objects.get(key)
@@ -411,14 +421,21 @@ class _Reflector:
         if obj is not None:
             self.index.setdefault(index_of(obj), {})[key] = obj
 
+    def _keeps(self, obj: Obj) -> bool:
+        """A pod that has lost our labels is followed to its end."""
+        is_known = (namespace_of(obj), name_of(obj)) in self.objects
+        return self.kind is not POD or is_known or _is_labeled(obj) or bool(claims_of(obj))
+
     def _list(self) -> None:
         asked_at = self._clock()
-        listing = self._kube.list(self._path)
-        present = {(namespace_of(obj), name_of(obj)) for obj in listing.items}
+        listed: list[Obj] = []
+        for page in self._kube.pages(self._path):
+            listed += map(_trimmed, filter(self._keeps, page.items))
+        present = {(namespace_of(obj), name_of(obj)) for obj in listed}
         vanished = [obj for key, obj in list(self.objects.items()) if key not in present]
         self._cache.apply(self, [(_VANISHED, obj) for obj in vanished])
-        self._cache.apply(self, [("MODIFIED", obj) for obj in listing.items])
-        self._revision = listing.resource_version
+        self._cache.apply(self, [("MODIFIED", obj) for obj in listed])
+        self._revision = page.resource_version
         self._listed_at = asked_at
         self._is_current(asked_at)
         self.synced = True
@@ -438,8 +455,8 @@ class _Reflector:
                 for change, obj in stream:
                     self._is_current(self._clock())
                     self._revision = revision_of(obj) or self._revision
-                    if change in ("ADDED", "MODIFIED", "DELETED"):
-                        self._cache.apply(self, [(change, obj)])
+                    if change in ("ADDED", "MODIFIED", "DELETED") and self._keeps(obj):
+                        self._cache.apply(self, [(change, _trimmed(obj))])
                 self.trouble = None
             finally:
                 self.streaming = False
@@ -449,3 +466,14 @@ class _Reflector:
         self.trouble = error if isinstance(error, KubeError) else KubeError(0, type(error).__name__, str(error))
         if failures == 1 and not self._cache.stopping.is_set():
             log.warning("watch_failed", kind=self.kind.name, reason=self.trouble.reason, message=self.trouble.message)
+
+
+def _is_labeled(obj: Obj) -> bool:
+    return LABEL_CLUSTER in labels_of(obj) or LABEL_RESOURCE in labels_of(obj)
+
+
+def _trimmed(obj: Obj) -> Obj:
+    """The object itself, less what is long and read by nobody: who has written which field, and a Node's images."""
+    obj.get("metadata", {}).pop("managedFields", None)
+    (obj.get("status") or {}).pop("images", None)
+    return obj

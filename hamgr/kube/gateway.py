@@ -159,14 +159,18 @@ class Kube:
         return Listing([*listing.items], listing.resource_version)
 
     def _list(self, path: str, label_selector: str, field_selector: str) -> Listing:
+        pages = [*self.pages(path, label_selector=label_selector, field_selector=field_selector)]
+        return Listing([item for page in pages for item in page.items], pages[-1].resource_version)
+
+    def pages(self, path: str, *, label_selector: str = "", field_selector: str = "") -> Iterator[Listing]:
+        """The parts of one consistent list, at least one, for who keeps little of it. They are his own. Raises Gone."""
         params = {"limit": str(_PAGE), "labelSelector": label_selector, "fieldSelector": field_selector}
-        items: list[Obj] = []
         while True:
             page = self._json("GET", path, params={k: v for k, v in params.items() if v}, repeatable=True)
-            items += page.get("items") or []
             params["continue"] = page["metadata"].get("continue") or ""
+            yield Listing(page.get("items") or [], str(page["metadata"].get("resourceVersion") or ""))
             if not params["continue"]:
-                return Listing(items, str(page["metadata"].get("resourceVersion") or ""))
+                return
 
     def post(self, path: str, body: Mapping[str, Any], *, timeout_s: float | None = None, **params: str) -> Obj:
         """Create; also the subresources that are created (binding, eviction)."""

@@ -21,7 +21,7 @@ class Away(Kube):
     def __init__(self) -> None:
         self.asked = 0
 
-    def list(self, *_args: object, **_query: object) -> None:  # type: ignore[override]
+    def pages(self, *_args: object, **_query: object) -> None:  # type: ignore[override]
         self.asked += 1
         raise Unavailable(0, "Refused", "the API server refuses connections")
 

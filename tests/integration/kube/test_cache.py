@@ -15,16 +15,21 @@ from hamgr_sandbox.apiserver.threaded import in_thread
 from hamgr.kube.cache import Cache, Departure
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LEASE, NODE, POD, Kind, is_terminating, name_of, uid_of
+from hamgr.kube.objects import LABEL_CLUSTER, LEASE, NODE, POD, Kind, is_terminating, name_of, uid_of
 
 PODS = POD.collection("default")
 
 
 def pod(name: str, **labels: str) -> dict[str, Any]:
     return {
-        "metadata": {"name": name, "labels": labels},
+        "metadata": {"name": name, "labels": {LABEL_CLUSTER: "test", **labels}},
         "spec": {"containers": [{"name": "c", "image": "i"}], "nodeName": "n1"},
     }
+
+
+def others(name: str, claim: str = "") -> dict[str, Any]:
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}] if claim else []
+    return {"metadata": {"name": name}, "spec": pod(name)["spec"] | {"volumes": volumes}}
 
 
 class Proxy:
@@ -268,3 +273,58 @@ def test_a_sparing_cache_probes_half_as_often_and_makes_up_for_it_when_a_probe_f
     monkeypatch.setattr(cache.stopping, "wait", lambda pause_s: pauses.append(pause_s) or not answers)
     cache._probe()
     assert pauses == [1.0, 2.0, 2.0, 0.0, 1.0, 2.0]
+
+
+def test_of_others_pods_only_the_users_of_claims_are_kept(
+    kube: Kube, open_cache: Callable[..., Cache], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr.kube.gateway._PAGE", 2)
+
+    def make(when: str) -> None:
+        for made in (others(f"{when}-web"), others(f"{when}-backup", "data"), pod(f"{when}-ours")):
+            kube.post(PODS, made)
+
+    make("listed")
+    cache = open_cache(kube, kinds=(POD,))
+    assert cache.wait_synced(5)
+    make("watched")
+    wait_until(lambda: cache.get(POD, "watched-ours", "default"))
+    assert [*map(name_of, cache.list(POD))] == ["listed-backup", "listed-ours", "watched-backup", "watched-ours"]
+    assert cache.changes(POD) == 4
+
+
+def test_a_pod_that_loses_our_labels_is_followed_to_its_end(kube: Kube, open_cache: Callable[..., Cache]) -> None:
+    created = kube.post(PODS, pod("a"))
+    cache = open_cache(kube, kinds=(POD,))
+    assert cache.wait_synced(5)
+    kube.patch_merge(f"{PODS}/a", {"metadata": {"labels": None}})
+    wait_until(lambda: not cache.list(POD, labels={LABEL_CLUSTER: "test"}))
+    kube.delete(f"{PODS}/a", uid=uid_of(created), grace=0)
+    wait_until(lambda: cache.final_state(POD, "a", "default"))
+
+
+def test_our_deleted_pod_is_remembered_however_many_of_others_follow(
+    kube: Kube, open_cache: Callable[..., Cache], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It may still run, which nothing else tells once its object is gone."""
+    monkeypatch.setattr("hamgr.kube.cache._LAST_SEEN", 3)
+    cache = open_cache(kube, kinds=(POD,))
+    assert cache.wait_synced(5)
+    made = [pod("ours"), *(others(f"job{number}", "scratch") for number in range(4))]
+    for each in made:
+        kube.delete(f"{PODS}/{name_of(each)}", uid=uid_of(kube.post(PODS, each)), grace=0)
+    wait_until(lambda: cache.last_seen(POD, "job3", "default"))
+    assert [name for name in map(name_of, made) if cache.last_seen(POD, name, "default")] == ["ours", "job2", "job3"]
+
+
+def test_what_is_long_and_read_by_nobody_is_not_kept(kube: Kube, open_cache: Callable[..., Cache]) -> None:
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "big", "labels": {"zone": "a"}}}
+    kube._json("PATCH", NODE.path("big"), node, media="application/apply-patch+yaml")
+    whole = kube.patch_merge(f"{NODE.path('big')}/status", {"status": {"images": [{"names": ["app"]}]}})
+    assert whole["metadata"]["managedFields"]
+    assert whole["status"]["images"]
+    cache = open_cache(kube, kinds=(NODE,))
+    assert cache.wait_synced(5)
+    (kept,) = cache.list(NODE)
+    assert kept["metadata"]["labels"] == whole["metadata"]["labels"]
+    assert not {"managedFields", "images"} & {*kept["metadata"], *kept["status"]}
