@@ -1,6 +1,6 @@
 """How long many databases on one host are away when it crashes, in a sandbox of its own.
 
-    python bench/many_databases.py [COUNT] [--nodes N] [--spread] [--rounds] [--dir DIR]
+    python bench/many_databases.py [COUNT] [--nodes N] [--spread] [--rounds] [--others N] [--dir DIR]
 
 Each is a key-value application that syncs each write to a disk of its own. One counts as back when its pod on another
 node is ready, which it is as soon as it answers there. Afterwards each must have what was written before.
@@ -10,6 +10,7 @@ Before the crash it tells what the idle daemons cost.
 from __future__ import annotations
 
 import argparse
+import itertools
 import os
 import socket
 import sys
@@ -17,6 +18,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext
 from datetime import datetime
 from math import inf
@@ -37,7 +39,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import internal_address
-from hamgr.kube.objects import NODE, POD, PVC, Kind, Obj
+from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD, PVC, Kind, Obj
 from hamgr.kube.pods import is_parked, is_ready, node_of
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
@@ -45,6 +47,7 @@ from hamgr.store.store import Store
 PORT = 6380
 _METRICS_PORT = 9433
 _IDLE_S = 30.0
+_OTHERS = "others"
 _TOLD = ("node", "transition", "transition_ended", "fence", "fenced", "fencing_held")
 
 
@@ -163,6 +166,37 @@ class Stage:
         self.sandbox.down()
 
 
+class Others:
+    """What else a cluster has, in a namespace of its own: pods that no scheduler takes, and endpoints."""
+
+    def __init__(self, kube: Kube, count: int) -> None:
+        self._kube, self._count = kube, count
+        kube.post("/api/v1/namespaces", {"metadata": {"name": _OTHERS}})
+        env = [{"name": f"SETTING_{number}", "value": f"value {number}"} for number in range(20)]
+        spec = {"schedulerName": "nobody", "containers": [{"name": "app", "image": "app", "env": env}]}
+        for number in range(count):
+            kube.post(POD.collection(_OTHERS), {"metadata": {"name": f"app{number}"}, "spec": spec})
+        kube.post(ENDPOINT_SLICE.collection(_OTHERS), {"metadata": {"name": "app"}, "addressType": "IPv4"})
+
+    @contextmanager
+    def changing(self) -> Iterator[None]:
+        """Meanwhile one of the pods and the endpoints change five times a second."""
+        stop = threading.Event()
+
+        def change() -> None:
+            for turn in itertools.takewhile(lambda _: not stop.wait(0.2), itertools.count()):
+                for path in (POD.path(f"app{turn % self._count}", _OTHERS), ENDPOINT_SLICE.path("app", _OTHERS)):
+                    self._kube.patch_merge(path, {"metadata": {"annotations": {"turn": str(turn)}}})
+
+        with ThreadPoolExecutor(1) as pool:
+            changes = pool.submit(change)
+            try:
+                yield
+            finally:
+                stop.set()
+            changes.result()
+
+
 def main() -> None:
     """Crash the host and print what came of it."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])  # type: ignore[union-attr]
@@ -170,6 +204,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--spread", action="store_true", help="the databases are on all nodes, of which one crashes")
     parser.add_argument("--rounds", action="store_true", help="tell how long the rounds of the leader's loop took")
+    parser.add_argument("--others", type=int, default=0, metavar="N", help="pods of others, which keep changing")
     parser.add_argument("--dir", type=Path, default=Path("build/many-databases"))
     options = parser.parse_args()
     stage = Stage(options.dir, options.nodes, options.count, spread=options.spread, metrics=options.rounds)
@@ -177,10 +212,12 @@ def main() -> None:
         stage.up()
         stage.wait(lambda: len(stage.running()) == options.count, "all databases ready")
         stage.wait(lambda: stage.count_parked() == options.count, "all standbys parked")
+        others = Others(stage.kube, options.others) if options.others else None
         time.sleep(15)  # until their kubelets have reported the disks
         before = {name: stage.say(found[1], f"SET key {name}") for name, found in stage.running().items()}
         for title, part in (("idle", _idle_cost), ("in the failover", _play)):
-            with _rounds_told(stage, title) if options.rounds else nullcontext():
+            told = _rounds_told(stage, title) if options.rounds else nullcontext()
+            with told, nullcontext() if others is None else others.changing():
                 part(stage)
         kept = sum(stage.say(found[1], "GET key").endswith(name) for name, found in stage.running().items())
         print(f"{kept} of {len(before)} have what was written before", flush=True)

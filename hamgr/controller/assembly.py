@@ -115,11 +115,11 @@ def make_fences(
     post: Callable[[Event], None],
 ) -> Fences:
     """The fences of a session, those among them that earlier leaders have begun."""
-    observations = parts.observations
+    observations, records = parts.observations, past.records
     return Fences(
         lambda config: deps.fencer(
             config,
-            past.records,
+            records,
             lambda record: post(FenceChanged(record)),
             observations.lost_for_s,
             observations.kubelet_lives,

@@ -102,7 +102,10 @@ class Controller:
                 self._vacancy.stop()
 
     def kube_changed(self, kind: Kind, change: str, obj: Obj, old: Obj | None) -> None:
-        """A listener for the Kubernetes cache."""
+        """A listener for the Kubernetes cache. In a large cluster most of what it hears is others' business."""
+        session = self._session  # one that is being opened looks at everything anyway
+        if session is None or not session.is_concerned(obj):
+            return
         if kind.name in self._heeded:
             self._post(self._epoch, KubeChanged(kind, change, obj, old))
         elif kind is NODE:

@@ -43,7 +43,19 @@ from hamgr.controller.status.report import Reporter
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
 from hamgr.fencer.records import FenceRecord
-from hamgr.kube.objects import LABEL_CLUSTER, POD, PV, VOLUME_ATTACHMENT, Obj, instance_of
+from hamgr.kube.objects import (
+    ENDPOINT_SLICE,
+    LABEL_CLUSTER,
+    POD,
+    PV,
+    VOLUME_ATTACHMENT,
+    Kind,
+    Obj,
+    instance_of,
+    labels_of,
+    namespace_of,
+)
+from hamgr.kube.services import SERVICE_NAME
 from hamgr.kube.volumes import attached_pv
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import Leadership
@@ -129,6 +141,7 @@ class LeaderSession:
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
+        self._namespaces: frozenset[str] = frozenset()  # the cluster's, for other threads
         self._has_decided = False  # in this round, after it had to wait for the scheduler
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
@@ -150,6 +163,7 @@ class LeaderSession:
         self._requests.note(snapshots[REQUESTS])
         for prefix in (MEMBERS, PROMISES, HOSTS, CONFIG, REQUESTS):
             self._watches.append(self._deps.store.watch(snapshots[prefix], self._on_store))
+        del self._past  # megabytes in a large cluster
 
     def say_why_it_ends(self, why: str) -> None:
         """Leave behind why this session ends, for whoever asks while nobody leads. Raises Deposed."""
@@ -215,6 +229,10 @@ class LeaderSession:
         """Idle, no start waits, and all other nodes are heard: nothing that is urgent is found by the clock alone."""
         others = (node for node in self._parts.cluster.nodes if node != self._leadership.node)
         return self.idle and not self._leader.waiting.rules() and all(map(self._parts.observations.is_heard, others))
+
+    def is_concerned(self, obj: Obj) -> bool:
+        """Whether a change of the object is worth a round: not in a namespace without resources. From any thread."""
+        return not namespace_of(obj) or namespace_of(obj) in self._namespaces
 
     def advance(self, events: Iterable[Event]) -> None:
         """One round: take these events, then decide and act. Raises StoreError.
@@ -338,6 +356,7 @@ class LeaderSession:
         self._reporter.trouble = ""
         self._reporter.applied(applied)
         self._leader.configure(file)
+        self._namespaces = self._parts.cluster.namespaces
         if self._deps.alerts is not None:
             self._deps.alerts.configure(file.to_live_cib().alerts)
 
@@ -353,15 +372,21 @@ class LeaderSession:
             self._leader.waiting.wake()
         agents = self._parts.cluster.agents  # the object names no resource
         watching = {name for name, spec in agents.items() if event.kind.name in spec.capabilities.watches}
-        claim = self._claim_of(event.obj) if event.kind is VOLUME_ATTACHMENT else None
+        about = self._parameters_of(event.kind, event.obj).items()
         monitors = (op for op in executor.recurring() if op.agent in watching)
-        for resource in {op.resource for op in monitors if claim is None or op.params.get("claim", claim) == claim}:
+        for resource in {op.resource for op in monitors if all(op.params.get(k, v) == v for k, v in about)}:
             executor.poke(resource)
 
-    def _claim_of(self, attachment: Obj) -> str | None:
-        """The name of the claim whose disk it attaches: those who name another are not concerned. None: not known."""
-        pv = None if self._deps.cache is None else self._deps.cache.get(PV, attached_pv(attachment))
-        return (((pv or {}).get("spec") or {}).get("claimRef") or {}).get("name")
+    def _parameters_of(self, kind: Kind, obj: Obj) -> dict[str, str]:
+        """The claim whose disk it attaches, or the Service whose endpoints it has, as far as that is known: resources
+        that name another are not concerned."""
+        found = {}
+        if kind is VOLUME_ATTACHMENT and self._deps.cache is not None:
+            pv = self._deps.cache.get(PV, attached_pv(obj)) or {}
+            found["claim"] = ((pv.get("spec") or {}).get("claimRef") or {}).get("name")
+        elif kind is ENDPOINT_SLICE:
+            found["service"] = labels_of(obj).get(SERVICE_NAME)
+        return {name: value for name, value in found.items() if value}
 
     def _on_store(self, changes: Sequence[Change], revision: int) -> None:
         self._post(StoreChanged(changes, revision))

@@ -19,13 +19,16 @@ from hamgr.controller.events import Vacancy
 from hamgr.controller.loop import Controller
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.status.draft import Draft
-from hamgr.executor.executor import ExecutorDeps
+from hamgr.executor.executor import Executor, ExecutorDeps
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import Registry
-from hamgr.kube.objects import NODE
+from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
+from hamgr.kube.services import SERVICE_NAME
 from hamgr.store import Store, StoreConfig, read_events
 
 pytestmark = pytest.mark.etcd
+
+N2 = {"metadata": {"name": "n2"}}
 
 
 class BlindCache:
@@ -310,7 +313,10 @@ def test_a_loop_that_waits_can_be_woken(run: Any, store: Store, monkeypatch: pyt
     with monkeypatch.context() as patch:
         patch.setattr(Controller, "_tick_s", lambda _self: waits.append(1) or 60.0)  # type: ignore[func-returns-value]
         wait_until(lambda: waits)
-        for wake in (running.controller.wake, lambda: running.controller.kube_changed(NODE, "MODIFIED", {}, None)):
+        for wake in (
+            running.controller.wake,
+            lambda: running.controller.kube_changed(NODE, "MODIFIED", N2, None),
+        ):
             waits.clear()
             wake()
             wait_until(lambda: waits)
@@ -427,3 +433,37 @@ def test_the_loop_goes_on_while_a_status_is_being_made(run: Any, store: Store, m
     assert store.get("status") is None
     may_end.set()
     wait_until(lambda: store.get("status") is not None)
+
+
+def configured(run: Any, store: Store) -> Running:
+    store.transact(puts={"config": {"text": "{cluster: review, nodes: [n1]}"}})
+    running: Running = run(fencer=lambda *_: ModelFencer(lambda _record: None))
+    wait_until(lambda: store.get("status"))
+    return running
+
+
+def test_what_changes_in_others_namespaces_makes_no_round(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    taken: list[str] = []
+    monkeypatch.setattr(session.LeaderSession, "_kube_changed", lambda _, e: taken.append(e.obj["metadata"]["name"]))
+    running = configured(run, store)
+    for name, namespace in (("theirs", "shop"), ("ours", "default")):
+        running.controller.kube_changed(POD, "MODIFIED", {"metadata": {"name": name, "namespace": namespace}}, None)
+    wait_until(lambda: taken)
+    assert taken == ["ours"]
+
+
+def test_endpoints_that_change_are_looked_at_by_the_monitor_of_their_service_alone(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    poked: list[str] = []
+    monitors = [Op(name, "service", "monitor", "n1", params={"service": name}) for name in ("shop", "books", "blog")]
+    monkeypatch.setattr(Executor, "recurring", lambda _: monitors)
+    monkeypatch.setattr(Executor, "poke", lambda _, resource: poked.append(resource))
+    running = configured(run, store)
+    metadata = {"name": "books-x", "namespace": "default", "labels": {SERVICE_NAME: "books"}}
+    running.controller.kube_changed(ENDPOINT_SLICE, "MODIFIED", {"metadata": metadata}, None)
+    wait_until(lambda: poked)
+    running.let_pass(1)
+    assert poked == ["books"]
