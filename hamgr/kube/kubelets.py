@@ -12,6 +12,7 @@ import socket
 import ssl
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -25,6 +26,8 @@ from hamgr.kube.objects import name_of
 PORT = 10250
 _DIAL_S = 1.0
 _AGAIN_S = 0.5
+_MOST_DIALS = 3  # to one kubelet at a time
+_THREADS = 32  # a silent kubelet holds two of them, and a zone has many
 _ACQUAINT_S = 60.0
 _FORGET_S = 5.0  # what was heard longer ago says nothing any more
 
@@ -72,7 +75,8 @@ class Kubelets:
         self._dial = dial or dial_port
         self._lock = threading.Lock()
         self._known: dict[str, _Known] = {}
-        self._pool = ThreadPoolExecutor(4, thread_name_prefix="kubelet dial")
+        self._dialing: Counter[str] = Counter()
+        self._pool = ThreadPoolExecutor(_THREADS, thread_name_prefix="kubelet dial")
 
     def look(self, node: Mapping[str, Any]) -> Contact | None:
         """What is known of this Node object's kubelet, None when that is nothing; and have it asked again."""
@@ -93,7 +97,8 @@ class Kubelets:
             known = self._known.get(name, _Known(float("-inf")))
             if now - known.heard_at > _FORGET_S:
                 known = _Known(known.asked_at, reached=known.reached)
-            if address and now - known.asked_at >= again_s:
+            if address and now - known.asked_at >= again_s and self._dialing[name] < _MOST_DIALS:
+                self._dialing[name] += 1
                 known = replace(known, asked_at=now)
                 with suppress(RuntimeError):  # closed meanwhile
                     self._pool.submit(self._ask, name, address, port_of(node), now)
@@ -107,6 +112,7 @@ class Kubelets:
     def _ask(self, name: str, address: str, port: int, began: float) -> None:
         heard = self._dial(address, port)
         with self._lock:
+            self._dialing[name] -= 1
             known = self._known[name]
             since = None
             if heard is Heard.SILENCE:

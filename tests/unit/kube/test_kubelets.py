@@ -144,3 +144,24 @@ def test_a_node_without_an_address_cannot_be_asked() -> None:
     assert bench.kubelets.look({"metadata": {"name": "n1"}}) is None
     assert bench.dials == 0
     bench.kubelets.close()
+
+
+def test_silent_kubelets_keep_no_other_from_being_asked_and_their_dials_do_not_pile_up() -> None:
+    now, ended, dialed = [100.0], threading.Event(), []
+
+    def dial(_address: str, port: int) -> Heard:
+        dialed.append(port)
+        return Heard.ANSWER if port == 4711 else Heard.SILENCE if ended.wait(30) else Heard.REFUSAL
+
+    kubelets = Kubelets(lambda: now[0], dial)
+    try:
+        for _ in range(100):
+            now[0] += 1.0
+            for number in range(8):
+                kubelets.look(node(f"lost{number}"))
+        well = node("well", daemonEndpoints={"kubeletEndpoint": {"Port": 4711}})
+        wait_until(lambda: kubelets.look(well) == Contact(True), 5)
+    finally:
+        ended.set()
+        kubelets._pool.shutdown(wait=True)
+    assert dialed.count(10250) == 8 * 3
