@@ -10,7 +10,7 @@ from typing import Any
 import structlog
 
 from hamgr.api.exits import Exit
-from hamgr.controller.requests.handlers import Following, Inquiry, RequestHandlers, exit_code_of
+from hamgr.controller.requests.handlers import FOLLOWED, Following, Inquiry, RequestHandlers, exit_code_of
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.kube.errors import KubeError
 from hamgr.store.errors import StoreError, StoreUnavailable
@@ -65,6 +65,7 @@ class RequestAnswers:
     def _carry_out(self, request: Request) -> None:
         self._handlers.prepare(request)
         try:
+            self._check_room(request)
             answer = self._handlers.carry_out(request)
         except Refusal as refusal:
             self._queue.refuse(request.id, str(refusal), refusal.code)
@@ -84,13 +85,15 @@ class RequestAnswers:
         else:
             self._queue.answer(request.id, answer)
 
+    def _check_room(self, request: Request) -> None:
+        """Raises Refusal when too many follow already: before anything is begun, since nobody would hear of it."""
+        self._followers = [thread for thread in self._followers if thread.is_alive()]
+        if request.kind in FOLLOWED and len(self._followers) >= _MOST_FOLLOWERS:
+            text = f"{_MOST_FOLLOWERS} commands follow agents already: end one of them, or wait for its end"
+            raise Refusal(text, Exit.UNAVAILABLE)
+
     def _follow(self, request: Request, answer: Following) -> None:
         """In a thread of its own, since it may take an hour; so there are few of them."""
-        self._followers = [thread for thread in self._followers if thread.is_alive()]
-        if len(self._followers) >= _MOST_FOLLOWERS:
-            text = f"{_MOST_FOLLOWERS} commands follow agents already: end one of them, or wait for its end"
-            self._queue.refuse(request.id, text, Exit.UNAVAILABLE)
-            return
         queue = self._queue
 
         def tell(told: dict[str, Any]) -> None:

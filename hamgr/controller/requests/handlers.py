@@ -89,6 +89,10 @@ class Inquiry:
         return to_value(self._ask())
 
 
+FOLLOWED = (api.Debug.kind, api.Probe.kind, api.Trace.kind)
+"""The kinds of requests whose answer is a `Following`."""
+
+
 class Following(Inquiry):
     """An answer that takes its time, and tells on the way what goes on. Raises as an Inquiry."""
 
