@@ -42,7 +42,8 @@ nodeSelector: {}
 tolerations:
   - operator: Exists
 resources:
-  requests: {cpu: 50m, memory: 128Mi}
+  # The request is its share of a busy node. At rest it needs a tenth of that; a leader in a failover takes all it can get.
+  requests: {cpu: 250m, memory: 128Mi}
   limits: {memory: 512Mi}
 
 # What the Prometheus operator reads: PodMonitor and PrometheusRule. The dashboard is a ConfigMap that Grafana's sidecar finds.

@@ -80,7 +80,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 250m
               memory: 128Mi
           volumeMounts:
             - {name: settings, mountPath: /etc/hamgr, readOnly: true}
