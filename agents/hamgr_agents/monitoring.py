@@ -22,7 +22,8 @@ _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""
 _REPORTS_AGAIN_S = 10.0  # a kubelet, what the API server has not taken of a pod
 _OUTAGES_ADD_S = 60.0  # to a grace at most, however often the API server comes and goes
-_UNWATCHED_S = 300.0  # more than its interval between two monitors: as when it was not managed meanwhile
+UNWATCHED_S = 300.0
+"""What nobody has looked at for so long, as when it was not managed, may have been well meanwhile."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +118,7 @@ class Patience:
         grace = ctx.seconds("restart_grace")
         with self._lock:
             known = self._troubles.get(key)
-            if known is None or known.uid != uid or now - known.seen_at > ctx.interval_ms / 1000 + _UNWATCHED_S:
+            if known is None or known.uid != uid or now - known.seen_at > ctx.interval_ms / 1000 + UNWATCHED_S:
                 known = _Trouble(uid, now, now)
             known = replace(known, seen_at=now)
             if judged.state is PodState.CRASHING:

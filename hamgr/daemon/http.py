@@ -18,6 +18,8 @@ from hamgr.daemon.liveness import Signs, why_unhealthy, why_unready
 
 log = structlog.get_logger(__name__)
 
+_PATIENCE_S = 10.0  # with a client that has connected and says nothing: it holds a thread and a file
+
 
 def serve(listen: str, registry: CollectorRegistry, signs: Signs) -> Callable[[], None]:
     """Begin to answer at HOST:PORT; returns what ends it. Raises OSError when the address cannot be had.
@@ -35,6 +37,8 @@ def serve(listen: str, registry: CollectorRegistry, signs: Signs) -> Callable[[]
             log.warning("http_not_answered", client=client_address[0], error=repr(sys.exception()))
 
     class Answers(BaseHTTPRequestHandler):
+        timeout = _PATIENCE_S
+
         def do_GET(self) -> None:
             path = self.path.partition("?")[0]
             if path == "/healthz":

@@ -7,9 +7,11 @@ written is dropped and counted, and the count is logged as soon as lines get thr
 from __future__ import annotations
 
 import io
+import json
 import os
 import threading
 import time
+import zlib
 from collections import deque
 from collections.abc import Callable
 
@@ -18,7 +20,30 @@ from hamgr.masking import READ
 MAX_BYTES = 1 << 20  # what waits at most: some thousands of lines
 MAX_LINE = 1 << 14
 KEPT_BYTES = 2 << 20  # of the latest lines, for `hamgr report`
+_BLOCK_BYTES = 1 << 15
 AGAIN_S = 1.0  # after an error, so that a full disk is not tried thousands of times a second
+
+
+class _Latest:
+    """The last `KEPT_BYTES` of lines, most of them compressed. As objects, made amid the garbage of failovers and kept
+    for hours, they would hold on to many times their size of Python's arenas."""
+
+    def __init__(self) -> None:
+        self._blocks: deque[bytes] = deque(maxlen=KEPT_BYTES // _BLOCK_BYTES)
+        self._open: list[tuple[float, str]] = []
+        self._open_bytes = 0
+
+    def add(self, line: str) -> None:
+        self._open.append((time.time(), line))
+        self._open_bytes += len(line) + 1
+        if self._open_bytes >= _BLOCK_BYTES:
+            block, self._open, self._open_bytes = self._open, [], 0
+            self._blocks.append(zlib.compress(json.dumps(block).encode(), level=1))
+
+    def lines(self) -> list[tuple[float, str]]:
+        """Each with its time, oldest first."""
+        closed = (json.loads(zlib.decompress(block)) for block in tuple(self._blocks))
+        return [*((at, line) for block in closed for at, line in block), *self._open]
 
 
 class LogSink(io.TextIOBase):
@@ -38,8 +63,7 @@ class LogSink(io.TextIOBase):
         self._changed = threading.Condition()
         self._waiting: deque[bytes] = deque()
         self._bytes = 0
-        self._latest: deque[tuple[float, str]] = deque()
-        self._latest_bytes = 0
+        self._latest = _Latest()
         self._partial = ""
         self._dropped = self._untold = 0
         self._writing = self._ended = False
@@ -58,7 +82,7 @@ class LogSink(io.TextIOBase):
             *lines, self._partial = (self._partial + text).split("\n")
             self._partial = self._partial[-MAX_LINE:]
             for line in map(READ.masked, lines):
-                self._keep(line[:MAX_LINE])
+                self._latest.add(line[:MAX_LINE])
                 self._take(line[:MAX_LINE].encode(errors="backslashreplace") + b"\n")
             self._changed.notify_all()
         return len(text)
@@ -85,13 +109,7 @@ class LogSink(io.TextIOBase):
     def since(self, at: float) -> list[tuple[float, str]]:
         """The lines that were written since then, as far as they are kept, each with its time (since the epoch)."""
         with self._changed:
-            return [(written, line) for written, line in self._latest if written >= at]
-
-    def _keep(self, line: str) -> None:
-        self._latest.append((time.time(), line))
-        self._latest_bytes += len(line)
-        while self._latest_bytes > KEPT_BYTES:
-            self._latest_bytes -= len(self._latest.popleft()[1])
+            return [(written, line) for written, line in self._latest.lines() if written >= at]
 
     def _take(self, line: bytes) -> None:
         if self._fd is None or self._bytes + len(line) > MAX_BYTES:

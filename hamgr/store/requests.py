@@ -232,6 +232,7 @@ class RequestQueue:
         try:
             self._leadership.fenced_txn(puts={RESPONSES + request_id: Leased(document, lease)})
         except LeaseLost:
+            self._leases.pop(request_id, None)
             return False  # the requester has gone
         return True
 

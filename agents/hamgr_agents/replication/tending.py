@@ -7,6 +7,7 @@ import time
 from dataclasses import dataclass, field, replace
 from math import inf
 
+from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
@@ -38,7 +39,6 @@ _GONE = (
     *("truncated in the middle", "bogus data", "did not pass crc check", "max_allowed_packet", "reading log event"),
 )
 _FOREIGN = ("not in the master's binlog", "missing the GTID", "has diverged", "has probably diverged")
-_UNWATCHED_S = 300.0  # between two looks: who knows what was meanwhile
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -57,9 +57,9 @@ class Since:
         all along."""
         with self._guard:
             now = time.monotonic()
-            if now - self._asked.get(what, now) > _UNWATCHED_S:
-                self._began.pop(what, None)
-                self._ended.pop(what, None)
+            for unwatched in [key for key, at in self._asked.items() if now - at > UNWATCHED_S]:
+                for times in (self._asked, self._began, self._ended):
+                    times.pop(unwatched, None)
             self._asked[what] = now
             if so:
                 self._ended.pop(what, None)

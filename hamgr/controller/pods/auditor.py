@@ -132,9 +132,9 @@ class Auditor:
 
     def _act_on(self, found: tuple[Finding, ...]) -> str:
         why = ""
+        self._acted = {key: at for key, at in self._acted.items() if self._clock() - at < _AGAIN_S}
         for finding in found:
-            last = self._acted.get(_key(finding))
-            if finding.rule is Rule.NONE or (last is not None and self._clock() - last < _AGAIN_S):
+            if finding.rule is Rule.NONE or _key(finding) in self._acted:
                 continue
             if self._end(finding):
                 self._acted[_key(finding)] = self._clock()

@@ -94,3 +94,14 @@ def test_who_leaves_before_the_answer_leaves_no_traceback_in_the_journal(asked, 
     printed = capfd.readouterr()
     assert "the scrape has timed out" in printed.out + printed.err
     assert "Traceback" not in printed.out + printed.err
+
+
+def test_who_connects_and_says_nothing_is_sent_away(monkeypatch):
+    monkeypatch.setattr("hamgr.daemon.http._PATIENCE_S", 0.1, raising=False)
+    port = free_port()
+    stop = serve(f"127.0.0.1:{port}", CollectorRegistry(), signs())
+    try:
+        with socket.create_connection(("127.0.0.1", port), timeout=5) as silent:
+            assert silent.recv(1) == b""
+    finally:
+        stop()

@@ -6,6 +6,7 @@ import fcntl
 import os
 import re
 import sys
+import tracemalloc
 from collections.abc import Callable
 
 import pytest
@@ -107,3 +108,21 @@ def test_a_guard_kills_on_while_its_line_hangs(
     wait_until(lambda: '"event": "killed"' in read())
     monkeypatch.setattr(sys, "stderr", None)
     killer._tell("killed", ["uid"])
+
+
+def test_the_latest_lines_are_kept_whole_and_in_little_memory() -> None:
+    sink, lines = (
+        sink_on(None),
+        [f"event=monitor resource=db{n % 50} call={n} \udcff {'.' * 60}" for n in range(40_000)],
+    )
+    tracemalloc.start()
+    try:
+        for line in lines:
+            sink.write(f"{line}\n")
+        held = tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+    kept = [line for _, line in sink.since(0.0)]
+    assert kept == lines[-len(kept) :]
+    assert sum(map(len, kept)) == pytest.approx(logsink.KEPT_BYTES, rel=0.05)
+    assert held < logsink.KEPT_BYTES / 2
