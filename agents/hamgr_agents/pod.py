@@ -455,7 +455,7 @@ class PodAgent(Agent):
         return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
 
     def _rival(self, ctx: ActionContext, pod: Obj, *, watched: bool = False) -> Rival | None:
-        """A pod beside which this one must not run, as the API server has them now: it uses a single-writer claim of
+        """A pod beside which this one must not run, as `find_rival` sees them: it uses a single-writer claim of
         it, on whatever node. Somebody may create one right after the look: that is told under Warnings then.
 
         watched: as the watch has told of them, which costs no request and allows nothing.
@@ -469,7 +469,9 @@ class PodAgent(Agent):
 
         if watched:
             return judge([known for namespace in namespaces for known in access(ctx).cache.list(POD, namespace)])
-        return find_rival(ctx, namespaces, judge, only_here=len(claims) == 1 and attached == {ctx.node})
+        # One that is to be made is held against all. A standby that has its disk runs whatever is found.
+        has_its_disk = bool(node_of(pod)) and len(claims) == 1 and attached == {ctx.node}
+        return find_rival(ctx, namespaces, judge, only_here=has_its_disk)
 
     def _contested(self, ctx: ActionContext, pod: Obj) -> tuple[list[tuple[str, str]], set[str]]:
         """The single-writer claims of a pod, with others that have the same disks, and the nodes that these are at."""

@@ -29,6 +29,7 @@ from hamgr.kube.objects import (
     EVENT,
     NODE,
     POD,
+    PV,
     PVC,
     SECRET,
     VOLUME_ATTACHMENT,
@@ -39,7 +40,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import bind, find, is_parked, is_ready
-from hamgr.kube.volumes import attachments, claims_of, in_use
+from hamgr.kube.volumes import attachments, claims_of, create_attachment, in_use
 
 Context = Callable[..., ActionContext]
 PLAIN = {"containers": [{"name": "main", "image": "i"}]}
@@ -218,6 +219,19 @@ def test_a_volume_in_use_elsewhere_is_named(world: ScriptedCluster, context: Con
     result = agent.perform("start", context("db", "n1", timeout_s=60, template=WITH_DISK))
     assert result.rc is Ocf.ERR_GENERIC
     assert "pod db-n1 may not start beside another user of its disk: pod default/backup on n2 uses" in result.reason
+    assert gone(world.kube, "db-n1")
+
+
+def test_no_pod_is_made_beside_a_user_elsewhere_of_which_the_watch_has_not_told(
+    world: ScriptedCluster, context: Context, cache: Cache, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    create_attachment(world.kube, world.add_volume("data"), "n1")
+    wait_until(lambda: cache.list(VOLUME_ATTACHMENT))
+    known = {kind: cache.list(kind) for kind in (POD, PV, VOLUME_ATTACHMENT)}
+    monkeypatch.setattr(cache, "list", lambda kind, *_: known[kind])
+    world.kube.post(POD.collection("default"), {"metadata": {"name": "backup"}, "spec": WITH_DISK | {"nodeName": "n2"}})
+    result = agent.perform("start", context("db", "n1", timeout_s=3, template=WITH_DISK))
+    assert "pod default/backup on n2 uses" in result.reason
     assert gone(world.kube, "db-n1")
 
 
