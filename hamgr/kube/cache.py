@@ -4,7 +4,7 @@ No watch is trusted to be alive. Three things together bound the silence: TCP ke
 the API server each second (a hung one), and windows that the server has to end (a stream that was forgotten). What the
 cache says is a reason to act, never a proof: proofs are read from the API server itself.
 
-Of the pods, which may be thousands, only those with hamgr's labels and the users of claims are kept.
+Of the pods, which may be thousands, only hamgr's own and the users of claims are kept.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import (
     ENDPOINT_SLICE,
-    LABEL_CLUSTER,
     LABEL_RESOURCE,
     LEASE,
     NODE,
@@ -36,6 +35,7 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
+    annotations_of,
     is_terminating,
     labels_of,
     name_of,
@@ -59,6 +59,7 @@ _LONGEST_BACKOFF_S = 2.0
 _WAIT_SLICE_S = 0.25
 _SPREAD_S = 0.002  # by which one who waits looks later, for each other one who does
 _BREAK_S = 5.0
+_OUR_KEYS = "hamgr.io/"
 _REMEMBERED = (POD, VOLUME_ATTACHMENT)  # after their deletion
 _LAST_SEEN = 1000  # of each of these kinds
 _VANISHED = "VANISHED"  # deleted while we did not look: what is known of it is older than its end
@@ -406,7 +407,7 @@ class _Reflector:
         """Others' pods are forgotten first, however many come and go: one of ours may run on without its object."""
         self.partings.pop(key, None)
         if len(self.partings) >= _LAST_SEEN:
-            others = (name for name, known in self.partings.items() if not _is_labeled(known.obj))
+            others = (name for name, known in self.partings.items() if not _is_marked(known.obj))
             del self.partings[next(others, next(iter(self.partings)))]
         self.partings[key] = parting
 
@@ -422,9 +423,9 @@ class _Reflector:
             self.index.setdefault(index_of(obj), {})[key] = obj
 
     def _keeps(self, obj: Obj) -> bool:
-        """A pod that has lost our labels is followed to its end."""
+        """A pod that has lost our marks is followed to its end."""
         is_known = (namespace_of(obj), name_of(obj)) in self.objects
-        return self.kind is not POD or is_known or _is_labeled(obj) or bool(claims_of(obj))
+        return self.kind is not POD or is_known or _is_marked(obj) or bool(claims_of(obj))
 
     def _list(self) -> None:
         asked_at = self._clock()
@@ -468,8 +469,9 @@ class _Reflector:
             log.warning("watch_failed", kind=self.kind.name, reason=self.trouble.reason, message=self.trouble.message)
 
 
-def _is_labeled(obj: Obj) -> bool:
-    return LABEL_CLUSTER in labels_of(obj) or LABEL_RESOURCE in labels_of(obj)
+def _is_marked(obj: Obj) -> bool:
+    """Whether a hamgr may have made it: who takes a pod's labels off leaves its annotations."""
+    return any(key.startswith(_OUR_KEYS) for key in (*labels_of(obj), *annotations_of(obj)))
 
 
 def _trimmed(obj: Obj) -> Obj:

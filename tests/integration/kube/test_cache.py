@@ -303,6 +303,15 @@ def test_a_pod_that_loses_our_labels_is_followed_to_its_end(kube: Kube, open_cac
     wait_until(lambda: cache.final_state(POD, "a", "default"))
 
 
+def test_one_that_has_lost_them_before_we_looked_is_known_by_its_annotations(
+    kube: Kube, open_cache: Callable[..., Cache]
+) -> None:
+    kube.post(PODS, others("a") | {"metadata": {"name": "a", "annotations": {"hamgr.io/template": "1f"}}})
+    cache = open_cache(kube, kinds=(POD,))
+    assert cache.wait_synced(5)
+    assert cache.get(POD, "a", "default")
+
+
 def test_our_deleted_pod_is_remembered_however_many_of_others_follow(
     kube: Kube, open_cache: Callable[..., Cache], monkeypatch: pytest.MonkeyPatch
 ) -> None:
