@@ -7,7 +7,7 @@ knows already. Only the leader asks etcd, and judges.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
@@ -26,6 +26,7 @@ _ASK_AGAIN_S = 0.5
 _ASK_ETCD_FROM_S = 1.0
 _ASK_ETCD_AGAIN_S = 0.25  # who was only about to renew its lease has done so by then
 _ANSWERS_LAST_S = 3.0
+_THREADS = 64  # each member that is gone holds two of them for a minute or two, and an autoscaler removes many at once
 
 log = structlog.get_logger(__name__)
 
@@ -75,7 +76,7 @@ class Notice:
         self._asked: dict[str, _Asked] = {}
         self._late: dict[str, _Late] = {}
         self._begun: dict[tuple[str, str], float] = {}  # who was asked, about whom: when last
-        self._pool = pool or ThreadPoolExecutor(8, thread_name_prefix="heartbeat")
+        self._pool = pool or ThreadPoolExecutor(_THREADS, thread_name_prefix="heartbeat")
 
     def look(self) -> None:
         """Have everybody asked who is not heard any more."""
@@ -97,17 +98,17 @@ class Notice:
         silent_s = self._hearing.silent_s(node) or 0.0
         return silent_s < SUSPECT_S or not self._is_unanswered(node, silent_s)
 
-    def lost(self, node: str, others: int, *, kubelet_silent: bool) -> bool:
-        """Whether a member is gone though its lease may not have run out. others: as in `Evidence`. kubelet_silent:
-        its kubelet has answered before, and does not any more."""
+    def lost(self, node: str, others: Collection[str], *, kubelet_silent: bool) -> bool:
+        """Whether a member is gone though its lease may not have run out. others: the nodes that are configured
+        beside it, whose reports alone count. kubelet_silent: its kubelet has answered before, and does not any more."""
         silent_s = self._hearing.silent_s(node)
         if silent_s is None or silent_s < _ASK_ETCD_FROM_S:
             return False
         self._begin("etcd", node, self._ask_etcd, _ASK_ETCD_AGAIN_S)
         evidence = Evidence(
             silent_s=silent_s,
-            reports=len(self._hearing.reporters(node, self._silence_s)),
-            others=others,
+            reports=len(self._hearing.reporters(node, self._silence_s).intersection(others)),
+            others=len(others),
             unanswered=kubelet_silent and self._is_unanswered(node, silent_s),
             unrenewed=self._has_missed_renewals(node),
         )

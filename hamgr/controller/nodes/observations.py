@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from math import inf
 from typing import Any
@@ -214,13 +214,13 @@ class NodeObservations:
         self,
         node: str,
         *,
-        others: int = 0,
+        others: Collection[str] = (),
         was_member: bool = False,
         cleared: bool = False,
         heard_s: float | None = None,
         renewed: bool = False,
     ) -> NodeView:
-        """The view of one node. others: how many are configured beside it. was_member: as it was judged last.
+        """The view of one node. others: those that are configured beside it. was_member: as it was judged last.
         heard_s: how long ago an instance there was asked that has answered; None: none has. renewed: as in `NodeView`.
         """
         member = self.members.get(node)

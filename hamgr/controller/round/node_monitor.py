@@ -37,7 +37,7 @@ class NodeMonitor:
         self._fences.look_for_returns(returning)
         self._fences.go_on_with_leftovers(fenced)
         cleared = {name for name in returning if self._fences.cleared(name)}
-        observations = {name: self._view(name, len(names) - 1, cleared=name in cleared) for name in names}
+        observations = {name: self._view(name, set(names) - {name}, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
         self.ask_witnesses()
         return {
@@ -55,7 +55,7 @@ class NodeMonitor:
         """The node is lost or fenced from now on."""
         self._down_since[node] = self._clock()
 
-    def _view(self, node: str, others: int, *, cleared: bool) -> NodeView:
+    def _view(self, node: str, others: set[str], *, cleared: bool) -> NodeView:
         """What is seen of a node; where its Lease is late, what runs there is asked for a sign of life."""
         heard_s = self._executor.heard_s(node)
         if self._observations.late_s(node) is not None and (heard_s is None or heard_s > _ASK_AGAIN_S):

@@ -207,7 +207,7 @@ class Reporter:
             version=__version__,
             token=0 if token is None else token.revision,
             quorum=True,
-            members=len(self._observations.members),
+            members=len(self._configured_members()),
             updated_at=time_text(self._now()),
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
@@ -371,9 +371,14 @@ class Reporter:
             text = f"node {node} is not in the cluster file any more and is kept in standby: {why}"
             yield Finding("node-leaving", text, node=node)
 
+    def _configured_members(self) -> list[str]:
+        """A DaemonSet may run on many more nodes than a cluster file names. Without a file all count."""
+        members = self._observations.members
+        return sorted(members if self._cluster.configuration is None else set(members) & set(self._cluster.nodes))
+
     def _nodes_that_do_not_fence_themselves(self) -> Iterator[Finding]:
         """Members for which level `watchdog` is configured and would be refused."""
-        for node in sorted(self._observations.members):
+        for node in self._configured_members():
             levels = self._fences.config.levels_for(node)
             if any(LEVELS[level.level].needs_promise for level in levels) and self._observations.promise(node) is None:
                 text = (

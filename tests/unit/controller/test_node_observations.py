@@ -160,7 +160,7 @@ class Heard:
     def suspects(self, _node: str) -> bool:
         return self.gone
 
-    def lost(self, _node: str, _others: int, *, kubelet_silent: bool) -> bool:
+    def lost(self, _node: str, _others: object, *, kubelet_silent: bool) -> bool:
         return self.gone and kubelet_silent
 
 

@@ -1,0 +1,29 @@
+"""Whose word finds a member lost."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from hamgr.heartbeat.hearing import INTERVAL_S, Hearing
+from hamgr.heartbeat.message import Heartbeat
+from hamgr.heartbeat.notice import Notice
+from hamgr.kube.kubelets import Heard
+
+
+@pytest.mark.parametrize(("reporter", "is_lost"), [("n3", True), ("outside", False)])
+def test_only_configured_nodes_make_the_majority(reporter: str, is_lost: bool) -> None:
+    now, hearing = [100.0], Hearing("n1", "id", "boot", 1, "n1:1")
+    at_once: Any = SimpleNamespace(submit=lambda ask, *what: ask(*what))
+    notice = Notice(hearing, lambda _address: Heard.SILENCE, lambda _node: False, clock=lambda: now[0], pool=at_once)
+    hearing.note(Heartbeat("n2", "id", "boot", 1, 1, "n2:1"), now[0])
+    verdicts = []
+    for beat in range(1, 16):
+        now[0] += INTERVAL_S
+        hearing.note(Heartbeat(reporter, "id", "boot", 1, beat, "there:1", {"n2": beat * INTERVAL_S}), now[0])
+        hearing.listened(now[0])
+        notice.look()
+        verdicts.append(notice.lost("n2", {"n1", "n3"}, kubelet_silent=True))
+    assert any(verdicts) is is_lost
