@@ -83,6 +83,7 @@ from hamgr_agents.snapshots import discard_used, needs_steps, take_step, wanted_
 _SEE_END_S = 0.1  # until our watch tells of an attachment's end that the API server has told already
 _TELL_S = 1.0  # for which a write to a Node waits for the one before it
 _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer causes no event here
+_ASK_DRIVER_S = 1.0  # how often a detach, which may take a minute, is looked at: its end causes an event
 
 
 class VolumeAgent(Agent):
@@ -237,6 +238,8 @@ class VolumeAgent(Agent):
                     why = f"{volume.pv} is not proved to be off {ctx.node}"
                     if hopeless := self._why_no_end(ctx, volume):
                         return ActionResult(Ocf.ERR_GENERIC, f"{why}: {hopeless}")
+                    if isinstance(waiting_for, Due):
+                        return replace(waiting_for, reason=f"{why}: {waiting_for.reason}")
                     return f"{why}: {waiting_for}"
             return ActionResult(Ocf.OK)
 
@@ -324,10 +327,10 @@ class VolumeAgent(Agent):
         found = attachments(kube, volume)
         elsewhere = next((a for a in found if a.node != ctx.node), None)
         here = next((a for a in found if a.node == ctx.node), None)
-        # While it waits for the driver, the watch tells whether to look again.
+        # While it waits for the driver, to attach here or to detach elsewhere, the watch tells whether to look again.
         waits, namespace = volume in asked_for and here is not None, ctx.text("namespace")
         attaches = waits or attach_required(kube, volume.driver)
-        if not waits or self._rival(ctx, found, cache.list(POD, namespace)):
+        if not (waits or (attaches and elsewhere)) or self._rival(ctx, found, cache.list(POD, namespace)):
             judge = partial(self._rival, ctx, found)
             if (rival := find_rival(ctx, [namespace], judge, only_here=attaches and elsewhere is None)) is not None:
                 why = f"{volume.pv} has another user: {rival}"
@@ -431,12 +434,12 @@ class VolumeAgent(Agent):
         except AlreadyExists:
             return  # the attach-detach controller was faster
 
-    def _step_towards_detach(self, ctx: ActionContext, volume: Volume) -> str:
+    def _step_towards_detach(self, ctx: ActionContext, volume: Volume) -> Due | str:
         """Do what can be done now; what is still being waited for, empty at the end."""
         kube = access(ctx).kube
         here = next((a for a in attachments(kube, volume) if a.node == ctx.node), None)
         if here is not None and here.leaving:
-            return f"the driver has not confirmed the detachment{_said(here.detach_error)}"
+            return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", _ASK_DRIVER_S)
         if users := _users_on(ctx, ctx.node):
             return self._step_towards_end(ctx, users[0])
         if here is None and attach_required(kube, volume.driver):

@@ -268,9 +268,11 @@ class Controller:
         if not (vacant or now - self._campaigned_at >= (_CAMPAIGN_S if often else _GLANCE_S)):
             return
         giving_way = self._deps.clock() < self._gives_way_until
-        if (giving_way and not self._alone()) or (self._blind() and self._others_see()):
+        if giving_way and not self._alone():
             return
         self._campaigned_at = self._deps.clock()
+        if self._blind() and self._others_see():
+            return
         if vacant and self._are_freer(self._others()):
             return  # until it is due again: they are faster then
         token = self._leadership.campaign()

@@ -82,7 +82,9 @@ class Rival:
 
 def see_rivals(kube: Kube, cluster: str, disks: Disks, owner: Owner, stay: Collection[str]) -> list[Rival]:
     """The rivals as the API server has them now. Raises KubeError."""
-    listed = kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={cluster}").items
+    namespaces = {namespace for namespace, _ in disks} | ({owner[0]} if owner else set())
+    ours = f"{LABEL_CLUSTER}={cluster}"
+    listed = [pod for each in sorted(namespaces) for pod in kube.list(POD.collection(each), label_selector=ours).items]
     return [_look(kube, pod) for pod in rivals(listed, cluster, disks, owner, stay)]
 
 

@@ -365,6 +365,18 @@ def test_a_detach_that_does_not_end_fails_the_stop(world: ScriptedCluster, conte
         AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
 
 
+def test_a_slow_detach_is_not_asked_after_ten_times_a_second(
+    world: ScriptedCluster, context: Context, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.add_volume("data")
+    assert AGENT.perform("start", context("disk", "n1", claim="data")).rc is Ocf.OK
+    world.script.not_detaching, lists = True, []
+    monkeypatch.setattr("hamgr_agents.volume.attachments", lambda *asked: lists.append(1) or attachments(*asked))
+    with pytest.raises(ActionTimeout, match="the driver has not confirmed the detachment"):
+        AGENT.perform("stop", context("disk", "n1", timeout_s=3, claim="data", unmounted=lambda *_: True))
+    assert len(lists) < 10
+
+
 def detach(kube: Kube, volume: Any) -> None:
     (here,) = attachments(kube, volume)
     kube.delete(VOLUME_ATTACHMENT.path(here.name), uid=here.uid, grace=0)
