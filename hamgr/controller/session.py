@@ -141,7 +141,7 @@ class LeaderSession:
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
-        self._namespaces: frozenset[str] = frozenset()  # the cluster's, for other threads
+        self._namespaces: frozenset[str] = frozenset()  # of resources and their monitors, for other threads
         self._has_decided = False  # in this round, after it had to wait for the scheduler
         self._audited_at = float("-inf")  # monotonic seconds
         self._audited = -1  # how many changes of pods there were then
@@ -295,6 +295,7 @@ class LeaderSession:
             every_s = _AUDIT_S if self._stirred or self._leader.auditor.has_suspects else _AUDIT_WHEN_CALM_S
             if since >= every_s or (changes != self._audited and since >= _AUDIT_AT_MOST_EVERY_S):
                 self._audited_at, self._audited, self._stirred = now, changes, False
+                self._namespaces |= {op.params.get("namespace", "") for op in self._parts.executor.recurring()}
                 self._leader.audit(cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}))
         except StoreError:
             raise
@@ -356,7 +357,7 @@ class LeaderSession:
         self._reporter.trouble = ""
         self._reporter.applied(applied)
         self._leader.configure(file)
-        self._namespaces = self._parts.cluster.namespaces
+        self._namespaces |= self._parts.cluster.namespaces
         if self._deps.alerts is not None:
             self._deps.alerts.configure(file.to_live_cib().alerts)
 

@@ -13,7 +13,8 @@ import threading
 import time
 import zlib
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import chain
 
 from hamgr.masking import READ
 
@@ -40,10 +41,10 @@ class _Latest:
             block, self._open, self._open_bytes = self._open, [], 0
             self._blocks.append(zlib.compress(json.dumps(block).encode(), level=1))
 
-    def lines(self) -> list[tuple[float, str]]:
-        """Each with its time, oldest first."""
+    def lines(self) -> Iterator[tuple[float, str]]:
+        """Those that are kept now, each with its time, oldest first. They are unpacked as they are read."""
         closed = (json.loads(zlib.decompress(block)) for block in tuple(self._blocks))
-        return [*((at, line) for block in closed for at, line in block), *self._open]
+        return chain(chain.from_iterable(closed), tuple(self._open))
 
 
 class LogSink(io.TextIOBase):
@@ -109,7 +110,8 @@ class LogSink(io.TextIOBase):
     def since(self, at: float) -> list[tuple[float, str]]:
         """The lines that were written since then, as far as they are kept, each with its time (since the epoch)."""
         with self._changed:
-            return [(written, line) for written, line in self._latest.lines() if written >= at]
+            kept = self._latest.lines()
+        return [(written, line) for written, line in kept if written >= at]
 
     def _take(self, line: bytes) -> None:
         if self._fd is None or self._bytes + len(line) > MAX_BYTES:

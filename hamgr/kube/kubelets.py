@@ -110,9 +110,12 @@ class Kubelets:
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _ask(self, name: str, address: str, port: int, began: float) -> None:
-        heard = self._dial(address, port)
+        try:
+            heard = self._dial(address, port)
+        finally:
+            with self._lock:
+                self._dialing[name] -= 1
         with self._lock:
-            self._dialing[name] -= 1
             known = self._known[name]
             since = None
             if heard is Heard.SILENCE:
