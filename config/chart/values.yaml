@@ -37,7 +37,8 @@ lookAtDisks: true
 # For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): hamgrd gets that file of its node, and says so if it needs it.
 nodeBootId: false
 
-# Where hamgrd runs: by default on every node that has a kubelet, whatever its taints.
+# Where hamgrd runs: by default on every node that has a kubelet, whatever its taints. In a large cluster choose those of
+# the cluster file, and at least three: each hamgrd watches the whole cluster, and sends heartbeats to all others.
 nodeSelector: {}
 tolerations:
   - operator: Exists
