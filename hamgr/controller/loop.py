@@ -37,6 +37,7 @@ _CAMPAIGN_S = 0.5  # between two campaigns while nobody leads
 _GLANCE_S = 3.0  # between two looks at the leader key while somebody does: its end is told by a watch
 _BATCH = 200
 _GIVES_WAY_S = 3.0  # in which the others, who hear of a vacancy at once, have long been elected
+_STANDS_BACK_S = 1.0  # until a blind daemon asks again whether another one sees
 _STAYS_S = 600.0  # for which a leader does not offer its place again when nobody has taken it
 _REST_S = 10.0  # for which nothing has happened before the leadership moves for its own good
 
@@ -58,7 +59,7 @@ class Controller:
         self._session: LeaderSession | None = None
         self._campaigned_at = float("-inf")
         self._vacant_at = deps.clock()  # when the leader's place was free, last
-        self._gives_way_until = float("-inf")
+        self._gives_way_until = self._stands_back_until = float("-inf")
         self._busy_at = deps.clock()  # when the cluster was not at rest, last
         self._offered_at = self._stays_until = float("-inf")  # its place, to a node without instances
         self._left_to_others: set[str] = set()  # fences for which we gave way
@@ -268,11 +269,9 @@ class Controller:
         if not (vacant or now - self._campaigned_at >= (_CAMPAIGN_S if often else _GLANCE_S)):
             return
         giving_way = self._deps.clock() < self._gives_way_until
-        if giving_way and not self._alone():
+        if (giving_way and not self._alone()) or self._stands_back(vacant):
             return
         self._campaigned_at = self._deps.clock()
-        if self._blind() and self._others_see():
-            return
         if vacant and self._are_freer(self._others()):
             return  # until it is due again: they are faster then
         token = self._leadership.campaign()
@@ -298,6 +297,14 @@ class Controller:
                 self._leadership.resign()
                 raise
             self._deps.on_leading(token)
+
+    def _stands_back(self, vacant: bool) -> bool:
+        """Whether we are blind and another daemon is not. To find that out costs a read of all members."""
+        if not self._blind():
+            return False
+        if vacant or self._deps.clock() >= self._stands_back_until:
+            self._stands_back_until = self._deps.clock() + _STANDS_BACK_S if self._others_see() else float("-inf")
+        return self._deps.clock() < self._stands_back_until
 
     def _gives_way(self, fences: Iterable[FenceRecord]) -> bool:
         """Whether somebody else has to lead, since a device is about to switch this node off: who switches himself off

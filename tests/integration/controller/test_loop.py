@@ -473,8 +473,7 @@ def test_a_blind_daemon_that_stands_back_does_not_read_all_members_in_each_round
     run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked: list[float] = []
-    monkeypatch.setattr("hamgr.controller.loop._GLANCE_S", 60.0)
-    monkeypatch.setattr("hamgr.controller.loop._CAMPAIGN_S", 60.0)
+    monkeypatch.setattr("hamgr.controller.loop._STANDS_BACK_S", 60.0, raising=False)
     monkeypatch.setattr(Controller, "_others_see", lambda _: asked.append(1) or True)  # type: ignore[func-returns-value]
     run(cache=BlindCache()).let_pass(8)
     assert 1 <= len(asked) <= 2  # at its start, and for the news that nobody leads
