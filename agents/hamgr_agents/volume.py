@@ -439,7 +439,8 @@ class VolumeAgent(Agent):
         kube = access(ctx).kube
         here = next((a for a in attachments(kube, volume) if a.node == ctx.node), None)
         if here is not None and here.leaving:
-            return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", _ASK_DRIVER_S)
+            pause_s = _ASK_DRIVER_S if ctx.left_s() > 2 * _ASK_DRIVER_S else _ASK_NODE_S  # a former disk is not watched
+            return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", pause_s)
         if users := _users_on(ctx, ctx.node):
             return self._step_towards_end(ctx, users[0])
         if here is None and attach_required(kube, volume.driver):

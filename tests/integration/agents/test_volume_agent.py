@@ -373,8 +373,8 @@ def test_a_slow_detach_is_not_asked_after_ten_times_a_second(
     world.script.not_detaching, lists = True, []
     monkeypatch.setattr("hamgr_agents.volume.attachments", lambda *asked: lists.append(1) or attachments(*asked))
     with pytest.raises(ActionTimeout, match="the driver has not confirmed the detachment"):
-        AGENT.perform("stop", context("disk", "n1", timeout_s=3, claim="data", unmounted=lambda *_: True))
-    assert len(lists) < 10
+        AGENT.perform("stop", context("disk", "n1", timeout_s=6, claim="data", unmounted=lambda *_: True))
+    assert len(lists) < 32, "once a second, but for its last two"
 
 
 def detach(kube: Kube, volume: Any) -> None:
