@@ -18,6 +18,7 @@ SUSPECT_S = 0.6
 """A member that was not heard for so long is asked, and reported to the others."""
 _STOOD_STILL_S = 1.0
 _REPORTS_LAST_S = 1.0
+_OLD_NEWS_S = 10.0  # of a silence: its lease has told of that
 _FORGET_S = 60.0  # then a process with a lower number is believed as well: etcd was restored from a backup
 
 
@@ -91,7 +92,11 @@ class Hearing:
         """Who hears nobody may be deaf, and who misses many as well: then it says nothing about the others."""
         silent = {node: self._silent_s(found) for node, found in self._heard.items()}
         missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}
-        return missed if len(missed) < len(silent) and len(missed) <= MAX_REPORTS else {}
+        if len(missed) == len(silent):
+            return {}
+        if len(missed) > MAX_REPORTS:  # an autoscaler has removed many, say
+            missed = {node: seconds for node, seconds in missed.items() if seconds < _OLD_NEWS_S}
+        return missed if len(missed) <= MAX_REPORTS else {}
 
     def suspects(self) -> tuple[str, ...]:
         """The members that were heard and are not any more."""

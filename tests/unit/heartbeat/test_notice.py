@@ -27,3 +27,15 @@ def test_only_configured_nodes_make_the_majority(reporter: str, is_lost: bool) -
         notice.look()
         verdicts.append(notice.lost("n2", {"n1", "n3"}, kubelet_silent=True))
     assert any(verdicts) is is_lost
+
+
+def test_many_that_have_left_a_while_ago_keep_nobody_from_reporting_a_crash() -> None:
+    hearing, now = Hearing("n1", "id", "boot", 1, "n1:1"), 100.0
+    for number in range(30):
+        hearing.note(Heartbeat(f"spot{number}", "id", "boot", 1, 1, "there:1"), now)
+    for beat in range(1, 61):
+        now += INTERVAL_S
+        for node in ("n2", "n3") if beat <= 52 else ("n3",):
+            hearing.note(Heartbeat(node, "id", "boot", 1, beat, "there:1"), now)
+        hearing.listened(now)
+    assert hearing.next_beat().silent == {"n2": 2.0}
