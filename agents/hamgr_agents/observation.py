@@ -26,6 +26,7 @@ _FRESH_S = 3.0
 _ASK_S = 2.0  # well below a monitor's timeout: a hung API server must not look like a hung resource
 _REREAD_S = 2.0
 _RETRY_S = 0.25
+_TO_STAND_BACK_S = 15.0  # for a start to end its own pod and give back its disk
 _REJUDGE_S = 0.01  # the first pause after a conflict: another writer was faster, by a moment as a rule
 
 
@@ -77,6 +78,12 @@ def find_rival(
     if only_here and is_fresh and not judge([pod for space in namespaces for pod in via.cache.list(POD, space)]):
         return judge([pod for space in namespaces for pod in on_node(via.kube, ctx.node, space)])
     return judge([pod for space in namespaces for pod in via.kube.list(POD.collection(space)).items])
+
+
+def awaits_end(ctx: ActionContext, *, leaving: bool, foreign: bool) -> bool:
+    """Whether a start goes on waiting for a pod in its way. A foreign one is not to run it out of time: that would be
+    a failure, and held against the node."""
+    return leaving and not (foreign and ctx.left_s() < _TO_STAND_BACK_S)
 
 
 def volume_behind(ctx: ActionContext, namespace: str, claim: str) -> Volume:

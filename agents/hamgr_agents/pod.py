@@ -80,6 +80,7 @@ from hamgr_agents.observation import (
     Due,
     access,
     ask_for,
+    awaits_end,
     clearing,
     find_rival,
     look_up,
@@ -265,12 +266,14 @@ class PodAgent(Agent):
         return result
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: all that the pod names is there, and the API server would admit it (a dry run)."""
+        """OK: all that the pod names is there, no foreign pod uses its disk, and the API server would admit it."""
         wanted = self._wanted_or_why_not(ctx)
         if isinstance(wanted, ActionResult):
             return wanted if wanted.waiting else ActionResult(Ocf.OK)
         if missing := self._missing(ctx, wanted):
             return waiting(f"pod {name_of(wanted)} cannot start: {missing}")
+        if (rival := self._rival(ctx, wanted, watched=True)) is not None and rival.foreign:
+            return waiting(_not_beside(wanted, rival))
         try:
             access(ctx).kube.post(POD.collection(ctx.text("namespace")), wanted, dryRun="All")
         except (Forbidden, NotFound) as error:
@@ -316,7 +319,7 @@ class PodAgent(Agent):
         if ANNOTATION_PARKED in annotations_of(pod):
             with _TURNS.of(self._contested(ctx, pod)[0]):
                 if (rival := self._rival(ctx, pod)) is not None:
-                    return self._beside(name, rival)
+                    return self._beside(ctx, pod, rival)
                 self._adopt(ctx, pod)
             begun.last_resort = False  # a standby's node was chosen before that was known
         judged = judge_pod(_unmarked(pod))
@@ -406,7 +409,7 @@ class PodAgent(Agent):
             return waiting(f"pod {name} cannot start: {begun.full}")
         with _TURNS.of(self._contested(ctx, wanted)[0]):
             if (rival := self._rival(ctx, wanted)) is not None:
-                return self._beside(name, rival)
+                return self._beside(ctx, wanted, rival)
             try:
                 begun.made.add(uid_of(self._place(ctx, wanted, leftover)))
             except AlreadyExists:
@@ -445,14 +448,25 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, judged.why)
         is_suspect = judged.state is PodState.STARTING and self._rival(ctx, pod, watched=True) is not None
         if is_suspect and (rival := self._rival(ctx, pod)) is not None and not rival.leaving:
-            return self._beside(name_of(pod), rival)
+            return self._beside(ctx, pod, rival)
         return judged.why
 
-    @staticmethod
-    def _beside(name: str, rival: Rival) -> ActionResult | str:
-        """What a start comes to while another pod uses the claim: one that is leaving is waited for."""
-        why = f"pod {name} may not start beside another user of its disk: {rival}"
-        return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
+    def _beside(self, ctx: ActionContext, pod: Obj, rival: Rival) -> ActionResult | str:
+        """What a start comes to while another pod uses the claim. One that is leaving is waited for. So is a foreign
+        one, between starts and without a pod of ours: no node would fare better. pod: ours, or the one to be made.
+        """
+        why = _not_beside(pod, rival)
+        if awaits_end(ctx, leaving=rival.leaving, foreign=rival.foreign):
+            return why
+        if not rival.foreign:
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        if not node_of(pod):
+            return waiting(why)
+        try:
+            delete_gracefully(access(ctx).kube, pod)
+        except Forbidden:  # ours may run, so a stop has to follow
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        return why
 
     def _rival(self, ctx: ActionContext, pod: Obj, *, watched: bool = False) -> Rival | None:
         """A pod beside which this one must not run, as `find_rival` sees them: it uses a single-writer claim of
@@ -768,6 +782,10 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _not_beside(pod: Obj, rival: Rival) -> str:
+    return f"pod {name_of(pod)} may not start beside another user of its disk: {rival.with_advice}"
 
 
 def _left_to_kubelet(

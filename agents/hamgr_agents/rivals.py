@@ -8,9 +8,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, Obj, is_terminating, labels_of, name_of, namespace_of
+from hamgr.kube.objects import (
+    LABEL_CLUSTER,
+    LABEL_RESOURCE,
+    Obj,
+    annotations_of,
+    is_terminating,
+    labels_of,
+    name_of,
+    namespace_of,
+)
 from hamgr.kube.pods import has_ended, is_parked, node_of
 from hamgr.kube.volumes import Volume, claims_of
+from hamgr_agents.pod_template import ANNOTATION_TEMPLATE
 
 Claim = tuple[str, str]
 """(namespace, name)"""
@@ -18,16 +28,23 @@ Claim = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class Rival:
-    """A pod that uses a claim, or may still use it. leaving: it is being deleted already."""
+    """A pod that uses a claim, or may still use it. leaving: it is being deleted already. foreign: it is not of this
+    cluster, so only a person ends it."""
 
     pod: str
     claim: str
     node: str
     leaving: bool
+    foreign: bool = False
 
     def __str__(self) -> str:
         state = "is still being stopped, and uses" if self.leaving else "uses"
         return f"pod {self.pod} on {self.node} {state} claim {self.claim}"
+
+    @property
+    def with_advice(self) -> str:
+        """The same words, and what to do about one that stays."""
+        return str(self) if self.leaving else f"{self}; end that one first"
 
 
 def rivals(
@@ -53,8 +70,14 @@ def rivals(
         if waits and node_of(pod) not in (node, *attached):
             continue
         told = f"{namespace_of(pod)}/{name_of(pod)}"
-        found.append(Rival(told, "/".join(used), node_of(pod), is_terminating(pod)))
+        found.append(Rival(told, "/".join(used), node_of(pod), is_terminating(pod), is_foreign(pod, cluster)))
     return sorted(found, key=lambda rival: (rival.leaving, rival.pod))
+
+
+def is_foreign(pod: Obj, cluster: str) -> bool:
+    """Whether no stop of this cluster would end it. One that has lost its labels is known by its annotation."""
+    named = labels_of(pod).get(LABEL_CLUSTER)
+    return named != cluster if named else ANNOTATION_TEMPLATE not in annotations_of(pod)
 
 
 def instances_on(pods: Iterable[Obj], cluster: str, node: str) -> list[Claim]:

@@ -66,6 +66,7 @@ from hamgr_agents.observation import (
     Due,
     access,
     ask_for,
+    awaits_end,
     clearing,
     dead_mount,
     find_rival,
@@ -77,7 +78,7 @@ from hamgr_agents.observation import (
     waiting,
     why_held,
 )
-from hamgr_agents.rivals import Rival, instances_on, rivals, twins
+from hamgr_agents.rivals import Rival, instances_on, is_foreign, rivals, twins
 from hamgr_agents.snapshots import discard_used, needs_steps, take_step, wanted_by, why_no_step
 
 _SEE_END_S = 0.1  # until our watch tells of an attachment's end that the API server has told already
@@ -155,10 +156,12 @@ class VolumeAgent(Agent):
         return settle(ctx, step, _disk_watch(ctx))
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: the claim is bound, or a start would bring it a step nearer to that."""
+        """OK: the claim is bound and no foreign pod uses it, or a start would bring it a step nearer to being bound."""
         why = ""
         try:
-            _volume(ctx)
+            volume = _volume(ctx)
+            rival = self._rival(ctx, [], access(ctx).cache.list(POD, ctx.text("namespace")))
+            why = _another_user(volume, rival) if rival is not None and rival.foreign else ""
         except NotFound as error:
             why = why_no_step(ctx) if needs_steps(ctx) else error.message
         except UnboundClaim:
@@ -333,14 +336,17 @@ class VolumeAgent(Agent):
         if not (waits or (attaches and elsewhere)) or self._rival(ctx, found, cache.list(POD, namespace)):
             judge = partial(self._rival, ctx, found)
             if (rival := find_rival(ctx, [namespace], judge, only_here=attaches and elsewhere is None)) is not None:
-                why = f"{volume.pv} has another user: {rival}"
-                return why if rival.leaving else ActionResult(Ocf.ERR_GENERIC, f"{why}; end that one first")
+                why = _another_user(volume, rival)
+                if awaits_end(ctx, leaving=rival.leaving, foreign=rival.foreign):
+                    return why
+                return self._refuse(ctx, volume, here, why, foreign=rival.foreign)
         if not attaches:
             return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
         if elsewhere is not None:
-            holder = self._holder(ctx, elsewhere)
-            if holder:
-                return ActionResult(Ocf.ERR_GENERIC, f"{volume.pv} cannot be attached to {ctx.node}: {holder}")
+            if (holder := self._holder(ctx, elsewhere)) is not None:
+                there = f"pod {name_of(holder)} uses it on {elsewhere.node}; stop that first, or fence {elsewhere.node}"
+                why = f"{volume.pv} cannot be attached to {ctx.node}: {there}"
+                return self._refuse(ctx, volume, here, why, foreign=is_foreign(holder, ctx.cluster))
             self._take_back(ctx, volume, elsewhere)
             return f"{volume.pv} cannot be attached to {ctx.node}: {_where(elsewhere)}"
         if here is None:
@@ -355,6 +361,24 @@ class VolumeAgent(Agent):
         asked_for.add(volume)
         said = here.attach_error if here else ""
         return f"driver {volume.driver} has not attached {volume.pv} to {ctx.node} yet{_said(said)}"
+
+    def _refuse(
+        self, ctx: ActionContext, volume: Volume, here: Attachment | None, why: str, *, foreign: bool
+    ) -> ActionResult | str:
+        """What a start comes to that another pod is in the way of. For a foreign one it waits: no node would fare
+        better, and the stop after a failure could not end on that pod's node, which would be fenced for it.
+        """
+        if not foreign:
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        users = _users_on(ctx, ctx.node)
+        if standby := next((pod for pod in users if _was_parked(ctx, pod)), None):
+            if not is_terminating(standby):  # what waits must not come alive by itself
+                delete_gracefully(access(ctx).kube, standby)
+            return f"parked pod {name_of(standby)} has to go first: {why}"
+        if here is not None and not here.leaving and not users:  # or that pod would wait for the disk in its turn
+            self._take_back(ctx, volume, here)
+            return f"{volume.pv} has to be detached from {ctx.node} again: {why}"
+        return waiting(why)
 
     def _why_not_back(self, ctx: ActionContext, volume: Volume) -> str:
         """Why this node cannot have a disk back that a fence took from it: under a dead mount old processes may still
@@ -402,15 +426,15 @@ class VolumeAgent(Agent):
         judged = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=ours, attached=())
         return judged[0] if judged else None
 
-    def _holder(self, ctx: ActionContext, attachment: Attachment) -> str:
-        """Who keeps the disk on another node for good; empty: it will come free, or a parked pod was told to go."""
+    def _holder(self, ctx: ActionContext, attachment: Attachment) -> Obj | None:
+        """Who keeps the disk on another node for good; None: it will come free, or a parked pod was told to go."""
         for pod in _users_on(ctx, attachment.node):
-            if is_terminating(pod):
+            if awaits_end(ctx, leaving=is_terminating(pod), foreign=is_foreign(pod, ctx.cluster)):
                 continue
             if not is_parked(pod):
-                return f"pod {name_of(pod)} uses it on {attachment.node}; stop that first, or fence {attachment.node}"
+                return pod
             delete_gracefully(access(ctx).kube, pod)
-        return ""
+        return None
 
     def _take_back(self, ctx: ActionContext, volume: Volume, left: Attachment) -> None:
         """Detach a disk that was left on a node (by the late request of a past leader, say) where no pod uses it, once
@@ -577,6 +601,10 @@ def _doubled(volume: Volume, others: list[Obj]) -> str:
         f"{volume.pv} is the same disk as PersistentVolume {names} (driver {volume.driver}, handle {volume.handle}): "
         "Kubernetes takes them for two and attaches both; delete all but one of them"
     )
+
+
+def _another_user(volume: Volume, rival: Rival) -> str:
+    return f"{volume.pv} has another user: {rival.with_advice}"
 
 
 def _said(error: str) -> str:

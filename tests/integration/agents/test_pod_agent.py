@@ -346,6 +346,12 @@ def test_a_parked_pod_is_not_adopted_beside_another_user(
     result = agent.perform("start", context("db", "n2", template=WITH_DISK))
     assert result.rc is Ocf.ERR_GENERIC
     assert "pod default/backup on n2 uses claim default/data" in result.reason
+    assert result.waiting
+    assert gone(world.kube, "db-n2"), "what waits must not come alive by itself"
+    again = context("db", "n2", template=WITH_DISK)
+    wait_until(lambda: agent.perform("may-start", again).waiting)
+    world.kube.delete(POD.path("backup", "default"), uid=uid_of(pod(world.kube, "backup")), grace=0)
+    wait_until(lambda: agent.perform("may-start", again).rc is Ocf.OK)
 
 
 def test_somebody_elses_pod_of_that_name_is_left_alone(

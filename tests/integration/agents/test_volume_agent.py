@@ -117,6 +117,8 @@ def test_not_beside_a_foreign_user_even_of_the_same_node(
     assert result.rc is Ocf.ERR_GENERIC
     assert "backup" in result.reason  # by its claim, or by the attachment that its node may have by now
     assert f"on {node}" in result.reason
+    assert result.waiting
+    assert AGENT.perform("may-start", context("disk", "n1", claim="data")).waiting
     assert ("n1", True) not in where(world.kube, volume)
 
 
@@ -145,6 +147,29 @@ def test_a_start_and_a_stop_ask_for_the_pods_of_their_node_alone(
     for task in ("start", "stop"):
         assert AGENT.perform(task, context("disk", "n1", claim="data")).rc is Ocf.OK
     assert {tuple(by) for path, *by in asked if path == POD.collection("default")} == {("spec.nodeName=n1",)}
+
+
+def test_a_disk_that_was_asked_for_is_given_back_to_a_foreign_pod(
+    world: ScriptedCluster, context: Context, cache: Cache
+) -> None:
+    volume = world.add_volume("data")
+    assert AGENT.perform("start", context("disk", "n1", claim="data")).rc is Ocf.OK
+    world.kube.post(POD.collection("default"), user_pod("backup", "n2"))
+    wait_until(lambda: cache.get(POD, "backup", "default"))
+    assert AGENT.perform("start", context("disk", "n1", claim="data", unmounted=lambda *_: True)).waiting
+    wait_until(lambda: "n1" not in dict(where(world.kube, volume)))
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_foreign_pod_that_takes_long_to_end_runs_no_start_out_of_time(
+    world: ScriptedCluster, context: Context, node: str
+) -> None:
+    volume = world.add_volume("data")
+    world.script.stubborn.add("backup")
+    made = world.kube.post(POD.collection("default"), user_pod("backup", node))
+    wait_until(lambda: where(world.kube, volume) == [(node, True)])
+    world.kube.delete(POD.path("backup", "default"), uid=made["metadata"]["uid"], grace=600)
+    assert AGENT.perform("start", context("disk", "n1", timeout_s=16, claim="data")).waiting
 
 
 def unbound_claim(world: ScriptedCluster, provisioner: str) -> None:
