@@ -90,7 +90,7 @@ kill-matrix: setup ## SIGKILL of the leader at every point of every fencing leve
 clean: ## remove what builds and tests leave
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis *.egg-info
 
-.PHONY: fuzz campaign-scheduler bench-scheduler
+.PHONY: fuzz campaign-scheduler bench-scheduler bench-at-rest
 fuzz: setup ## N (5000) times whatever bytes in place of what etcd holds
 	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
 
@@ -99,3 +99,7 @@ campaign-scheduler: setup ## N (10000) generated CIBs to crm_simulate and to ham
 
 bench-scheduler: setup ## the scheduler beside crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
+
+bench-at-rest: ## processor time, memory and `hamgr status` beside Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
+	@tools/setup corosync:corosync pacemakerd:pacemaker
+	@$(BIN)/python bench/at_rest.py $(BENCH_ARGS)

@@ -1,8 +1,8 @@
 """What hamgr costs at rest with one database, beside Pacemaker with one resource on the same nodes in the same minute.
 
-    python bench/at_rest.py [--nodes N] [--windows N] [--dir DIR]
+    make bench-at-rest [BENCH_ARGS="--nodes N --windows N --dir DIR"]
 
-As root, with Debian's packages pacemaker and corosync. Pacemaker has its defaults, no fencing, and a Dummy that is
+As root. Pacemaker of Debian has its defaults, no fencing, and a Dummy that is
 monitored every ten seconds. A node's cost is that of hamgrd, or of Corosync and all of Pacemaker's daemons and agents;
 etcd is told apart, and Kubernetes not at all.
 """
@@ -152,7 +152,7 @@ def main() -> None:
     parser.add_argument("--dir", type=Path, default=Path("build/at-rest"))
     options = parser.parse_args()
     if os.geteuid() or not (shutil.which("corosync") and shutil.which("pacemakerd")):
-        parser.error("it needs root, and corosync and pacemakerd in the PATH: apt-get install pacemaker corosync")
+        parser.error("it needs root, and corosync and pacemakerd in the PATH: `sudo make bench-at-rest` sees to that")
     stage = Stage(options.dir / "sandbox", options.nodes, 1)
     try:
         stage.up()

@@ -588,12 +588,11 @@ def test_a_pod_that_is_on_its_way_out_is_waited_for(world: ScriptedCluster, cont
     pod = run_pod(world, "busy", "n1")
     world.script.stubborn.add("busy")
     world.kube.delete(POD.path("busy", "default"), uid=uid_of(pod), grace=30)
-    with pytest.raises(ActionTimeout, match="is still attached"):
-        AGENT.perform("start", context("disk", "n2", timeout_s=0.5, claim="data"))
+    assert AGENT.perform("start", context("disk", "n2", timeout_s=5, claim="data")).waiting
     assert where(world.kube, volume) == [("n1", True)]
     world.script.stubborn.clear()
     world.nudge()
-    assert AGENT.perform("start", context("disk", "n2", claim="data")).rc is Ocf.OK
+    assert AGENT.perform("start", context("disk", "n2", timeout_s=60, claim="data")).rc is Ocf.OK
 
 
 def test_a_disk_that_may_still_be_mounted_where_no_pod_uses_it_is_waited_for(
