@@ -330,16 +330,17 @@ class VolumeAgent(Agent):
         found = attachments(kube, volume)
         elsewhere = next((a for a in found if a.node != ctx.node), None)
         here = next((a for a in found if a.node == ctx.node), None)
-        # While it waits for the driver, to attach here or to detach elsewhere, the watch tells whether to look again.
         waits, namespace = volume in asked_for and here is not None, ctx.text("namespace")
         attaches = waits or attach_required(kube, volume.driver)
-        if not (waits or (attaches and elsewhere)) or self._rival(ctx, found, cache.list(POD, namespace)):
-            judge = partial(self._rival, ctx, found)
-            if (rival := find_rival(ctx, [namespace], judge, only_here=attaches and elsewhere is None)) is not None:
-                why = _another_user(volume, rival)
-                if awaits_end(ctx, leaving=rival.leaving, foreign=rival.foreign):
-                    return why
-                return self._refuse(ctx, volume, here, why, foreign=rival.foreign)
+        judge, only_here = partial(self._rival, ctx, found), attaches and elsewhere is None
+        # While it waits for the driver, to attach here or to detach elsewhere, the watch tells whether to look again.
+        waits_for_driver = waits or (attaches and elsewhere is not None)
+        may_have_rival = not waits_for_driver or judge(cache.list(POD, namespace))
+        if may_have_rival and (rival := find_rival(ctx, [namespace], judge, only_here=only_here)) is not None:
+            why = _another_user(volume, rival)
+            if awaits_end(ctx, leaving=rival.leaving, foreign=rival.foreign):
+                return why
+            return self._refuse(ctx, volume, here, why, foreign=rival.foreign)
         if not attaches:
             return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
         if elsewhere is not None:
