@@ -1020,7 +1020,8 @@ def parked_beside(world: ScriptedCluster, context: Context, agent: PodAgent) -> 
     world.add_volume("data")
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
     assert agent.perform("park", context("db", "n2", template=WITH_DISK)).rc is Ocf.OK
-    wait_until(lambda: pod(world.kube, "db-n2")["status"].get("phase") == "Pending")
+    # Its kubelet's first report; the phase Pending is the API server's own, and there before.
+    wait_until(lambda: pod(world.kube, "db-n2")["status"].get("containerStatuses"))
     return replace(context("db", "n1", template=WITH_DISK), meta={"parked_may_stay": ""})
 
 
