@@ -183,10 +183,12 @@ def clearing(ctx: ActionContext, disks: Disks, owner: Owner = None) -> Callable[
 
 @dataclass(frozen=True, slots=True)
 class Due:
-    """What a step waits for when time alone brings it, and in how many seconds."""
+    """What a step waits for when time alone brings it, and in how many seconds. outside: as `ActionContext.held_up`
+    has it."""
 
     reason: str
     in_s: float
+    outside: bool = False
 
 
 def settle(
@@ -213,11 +215,12 @@ def settle(
             outcome = Due(error.message, doubled(_REJUDGE_S, conflicts, _RETRY_S))
             conflicts += 1
         except Unavailable as error:
-            outcome = Due(error.message, _RETRY_S)
+            outcome = Due(error.message, _RETRY_S, outside=True)
         if isinstance(outcome, ActionResult):
             return outcome
         due = outcome if isinstance(outcome, Due) else Due(outcome, pause_s)
         reason = due.reason
+        ctx.held_up(reason if due.outside else "")
         if ctx.over():
             break
         cache.wait_for(partial(_moved, watched, before), min(due.in_s, ctx.left_s()), ctx.cancelled)

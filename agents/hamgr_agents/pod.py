@@ -113,6 +113,7 @@ _ASK_NODE_S = 0.25  # what is left of a pod without an object: the answer causes
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
 _KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
+_AFTER_GRACE_S = 15.0  # of a stop's time, for a SIGKILL and the kubelet's word on it
 _UNCONFIRMED = "removed without its kubelet's confirmation"
 _SOURCES = ("template", "template_from", "image")  # what a pod is made from: one of them
 
@@ -637,7 +638,7 @@ class PodAgent(Agent):
                     return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object" if kept else "")
                 if hopeless := self._why_no_end(ctx, pod, hangs(uid_of(pod))):
                     return ActionResult(Ocf.ERR_GENERIC, f"pod {name} cannot be stopped: {hopeless}")
-                grace_s = self.grace_s(ctx, pod)
+                grace_s = int(min(self.grace_s(ctx, pod), _longest_grace_s(ctx)))
                 if not is_terminating(pod) or grace_s < min(grace_of(pod), deletion_grace_of(pod)):
                     delete_gracefully(access(ctx).kube, pod, grace_s)
                     if grace_s < grace_of(pod) and not is_terminating(pod):  # a kubelet may keep to the first grace
@@ -782,6 +783,11 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _longest_grace_s(ctx: ActionContext) -> float:
+    """What fits into a stop's time: it is better to kill a pod that takes longer than to fence its node."""
+    return max(ctx.timeout_s - _AFTER_GRACE_S, ctx.timeout_s * 2 / 3, 1)
 
 
 def _not_beside(pod: Obj, rival: Rival) -> str:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 from functools import partial
 from typing import ClassVar
 
@@ -42,7 +43,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import delete_gracefully, has_run, is_parked, node_of, on_node
+from hamgr.kube.pods import delete_gracefully, has_run, is_in_grace, is_parked, node_of, on_node
 from hamgr.kube.volumes import (
     Attachment,
     UnboundClaim,
@@ -84,6 +85,7 @@ from hamgr_agents.snapshots import discard_used, needs_steps, take_step, wanted_
 _SEE_END_S = 0.1  # until our watch tells of an attachment's end that the API server has told already
 _TELL_S = 1.0  # for which a write to a Node waits for the one before it
 _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer causes no event here
+_ASK_USER_S = 0.5  # how often a foreign pod is looked for, which may run for hours
 _ASK_DRIVER_S = 1.0  # how often a detach, which may take a minute, is looked at: its end causes an event
 
 
@@ -467,7 +469,7 @@ class VolumeAgent(Agent):
             pause_s = _ASK_DRIVER_S if ctx.left_s() > 2 * _ASK_DRIVER_S else _ASK_NODE_S  # a former disk is not watched
             return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", pause_s)
         if users := _users_on(ctx, ctx.node):
-            return self._step_towards_end(ctx, users[0])
+            return self._step_towards_end(ctx, users)
         if here is None and attach_required(kube, volume.driver):
             return ""
         node = _node(ctx) if here is not None else None  # before the judgment that it is to date
@@ -480,14 +482,21 @@ class VolumeAgent(Agent):
         delete_attachment(kube, here.name, here.uid, here.revision)
         return "the driver has not confirmed the detachment"
 
-    def _step_towards_end(self, ctx: ActionContext, pod: Obj) -> str:
+    def _step_towards_end(self, ctx: ActionContext, users: list[Obj]) -> Due | str:
         """Whoever runs on record was stopped before the disk is, or is not ours to stop. A parked pod that came alive
         as soon as the disk was there is on no record yet, and nobody else would end it before our time is over.
+
+        A foreign pod, such as a backup, is no reason to fence a node that works. Nor is one of ours that is still
+        within its grace period: to a probe it counts as stopped.
         """
+        pod = min(users, key=lambda each: is_foreign(each, ctx.cluster))
+        if is_foreign(pod, ctx.cluster) and not no_kubelet(ctx):
+            return Due(f"pod {name_of(pod)}, which is not hamgr's, still uses it", _ASK_USER_S, outside=True)
         if _was_parked(ctx, pod) and not is_terminating(pod):
             delete_gracefully(access(ctx).kube, pod)
             return f"pod {name_of(pod)}, which Kubernetes has started by itself, has to go first"
-        return f"pod {name_of(pod)} still uses it"
+        is_ending = is_in_grace(pod, datetime.now(UTC)) and not no_kubelet(ctx)
+        return Due(f"pod {name_of(pod)} still uses it", _ASK_NODE_S, outside=is_ending)
 
     def _why_no_end(self, ctx: ActionContext, volume: Volume) -> str:
         """Why it is no use to wait for the end of a parked pod that has got the disk: the stop fails then, and its node

@@ -60,6 +60,10 @@ def _never() -> bool:
     return False
 
 
+def _unheard(why: str) -> None:
+    del why
+
+
 def _logger() -> Any:
     import structlog  # not for commands that only read an agent's metadata
 
@@ -96,7 +100,8 @@ class ActionContext:
     (monotonic seconds). ``unmounted(node, volume)`` is what the hamgrd on that node says: True, the volume is not
     mounted there; False, it is; None, nobody can tell. ``departed(node, pod_uid)`` likewise: True, no process and no
     mount of that pod is left there. ``host(node)``: what is wrong with the machine's kubelet and disks. ``options`` are
-    the cluster's settings for agents.
+    the cluster's settings for agents. ``held_up(why)`` says that the action waits for something that neither another
+    node nor a fence would change, ``held_up("")`` that it does no more: running out of time for that is no failure.
 
     ``instance`` has a number in a globally-unique clone alone (`number`). There ``peers`` are all its instances, this
     one included, as they were on record when the action began, and ``record`` is what they have in etcd together.
@@ -111,9 +116,11 @@ class ActionContext:
     meta: Mapping[str, str] = field(default_factory=dict)
     interval_ms: int = 0
     deadline: float = float("inf")
+    timeout_s: float = float("inf")  # all of the action's, of which earlier attempts may have used some
     kube: Kube | None = None
     cache: Cache | None = None
     cancelled: Callable[[], bool] = _never
+    held_up: Callable[[str], None] = _unheard
     cluster: str = "hamgr"
     log: Any = field(default_factory=_logger)
     options: Mapping[str, str] = field(default_factory=dict)

@@ -7,6 +7,9 @@ promotion, demotion or migration ends the monitors of that instance first. Unlik
 
 A Python thread cannot be killed. An action that outlives its timeout is reported as timed out, told to stop through
 `ActionContext.cancelled`, and no longer counted; whatever it returns later is dropped.
+
+A start, stop or probe that ran out of time because it was held up from outside (`ActionContext.held_up`) has not
+failed: no other node would fare better, and no fence would help. Its result is NOT_CONNECTED, which says nothing.
 """
 
 from __future__ import annotations
@@ -52,10 +55,13 @@ S = TypeVar("S")
 ENDS_MONITORS = frozenset({"stop", "promote", "demote", "migrate_to", "migrate_from"})
 _DEBOUNCE_S = 0.05
 _RETRY_S = 0.25
+_REFUSED_S = 1.0  # until a request is tried again that was refused
 _LOOK_AGAIN_S = 1.0
 _LONGEST_WAIT_S = 60.0
 _API_NEW_S = 60.0
 _MOST_BREAKS = 2
+_MAY_BE_PUT_OFF = frozenset({"start", "stop", "monitor"})  # safe to repeat, and a probe tells how far they have come
+_HELD_S = 5.0  # an action that was held up for less has had its time
 
 log = structlog.get_logger(__name__)
 
@@ -80,6 +86,24 @@ class ExecutorDeps:
     host: Callable[[str], HostView] = _unknown_host
 
 
+@dataclass(slots=True)
+class _Holdups:
+    """What holds up an action from outside just now, since when, and what did before; in monotonic seconds."""
+
+    why: str = ""
+    since: float = 0.0
+    last_why: str = ""
+    earlier_s: float = 0.0
+
+    def note(self, why: str, now: float) -> None:
+        """why: empty: nothing does any more."""
+        self.earlier_s, self.since = self.total_s(now), now
+        self.why, self.last_why = why, why or self.last_why
+
+    def total_s(self, now: float) -> float:
+        return self.earlier_s + (now - self.since if self.why else 0.0)
+
+
 @dataclass(slots=True, eq=False)
 class _Run:
     """One execution. ``ops`` are all that wait for it: an identical one that came meanwhile has joined."""
@@ -93,6 +117,7 @@ class _Run:
     over: bool = False  # its result was delivered or given up
     before_at: float = 0.0  # as in `OpResult`
     cancelled: threading.Event = field(default_factory=threading.Event)
+    holdups: _Holdups = field(default_factory=_Holdups)
 
     @property
     def op(self) -> Op:
@@ -110,6 +135,7 @@ class _Recurring:
     again: bool = False  # poked while running
     reported: tuple[object, ...] | None = None
     reported_at: float = 0.0  # seconds since the epoch: when the last run began that said what was reported
+    refused: str = ""  # why the API server has not let its last run look
 
 
 class Executor:
@@ -234,6 +260,14 @@ class Executor:
         """The actions, monitors apart, that run or wait."""
         with self._wakeup:
             return tuple(op for lane in self._lanes.values() for run in lane for op in run.ops)
+
+    def held_up(self) -> list[tuple[Op, str]]:
+        """The starts, stops and monitors that something outside keeps from their end just now, and what that is."""
+        with self._wakeup:
+            runs = (run for run in self._running if not run.over and not run.op.interval_ms)
+            found = [(run.op, run.holdups.why) for run in runs if run.op.task in _MAY_BE_PUT_OFF]
+            found += [(recurring.op, recurring.refused) for recurring in self._recurring.values()]
+        return [(op, READ.masked(why)) for op, why in found if why]
 
     def poke(self, resource: str) -> None:
         """Something about this resource has changed: run its monitors now, on all nodes that have any."""
@@ -380,6 +414,8 @@ class Executor:
                 self._heard[run.op.node] = max(run.started_at, self._heard.get(run.op.node, run.started_at))
             given_up = run.over
             if not given_up:
+                if (recurring := self._recurring.get(run.op.identity)) is not None:
+                    recurring.refused = run.holdups.why if status is ExecStatus.NOT_CONNECTED else ""
                 self._retire(run)
             self._come_back(run)
             self._wakeup.notify_all()
@@ -423,8 +459,9 @@ class Executor:
         return " ".join(f"{name}={value}" for name, value in params.items())
 
     def _act(self, run: _Run) -> tuple[ExecStatus, ActionResult]:
-        """An API server that does not answer says nothing about the resource: actions are tried again until their
-        time is up, as they are safe to repeat; a recurring monitor waits for its next turn and reports nothing."""
+        """An API server that does not answer, or refuses, says nothing about the resource: actions are tried again
+        until their time is up, as they are safe to repeat; a recurring monitor waits for its next turn and reports
+        nothing."""
         op = run.op
         try:
             agent = self._registry.get(op.agent)
@@ -437,21 +474,41 @@ class Executor:
                 return ExecStatus.DONE, replace(result, rc=Ocf(result.rc))  # an agent may give a plain number
             except ActionTimeout as error:
                 if not (ctx.over() and self._has_time_again(run)):
-                    return ExecStatus.TIMEOUT, ActionResult(Ocf.ERR_GENERIC, str(error))
+                    return self._out_of_time(run, str(error))
             except (Unavailable, StoreUnavailable, Forbidden, Unauthorized) as error:
-                if isinstance(error, Forbidden | Unauthorized) and not self._is_api_new():
-                    return ExecStatus.DONE, ActionResult(Ocf.ERR_GENERIC, str(error))
-                if op.interval_ms:
-                    return ExecStatus.NOT_CONNECTED, ActionResult(Ocf.ERR_GENERIC, str(error))
-                called_off = run.cancelled.wait(min(_RETRY_S, ctx.left_s()))
-                if called_off or (ctx.over() and not self._has_time_again(run)):
-                    return ExecStatus.TIMEOUT, ActionResult(Ocf.ERR_GENERIC, str(error))
+                if (outcome := self._after_no_answer(run, ctx, error)) is not None:
+                    return outcome
             except (KubeError, StoreError) as error:
                 return ExecStatus.DONE, ActionResult(Ocf.ERR_GENERIC, str(error))
             except Exception as error:
                 log.exception("agent_failed", agent=op.agent, task=op.task, resource=op.name, node=op.node)
                 what = f"agent {op.agent} failed in {op.task} of {op.name}: {type(error).__name__}: {error}"
                 return ExecStatus.ERROR, ActionResult(Ocf.ERR_GENERIC, what)
+
+    def _after_no_answer(
+        self, run: _Run, ctx: ActionContext, error: Exception
+    ) -> tuple[ExecStatus, ActionResult] | None:
+        """What an action comes to whose request was refused or not answered; None: it is tried again."""
+        op, is_refusal = run.op, isinstance(error, Forbidden | Unauthorized)
+        if is_refusal and op.task not in _MAY_BE_PUT_OFF and not self._is_api_new():
+            return ExecStatus.DONE, ActionResult(Ocf.ERR_GENERIC, str(error))
+        if is_refusal or not op.interval_ms:  # silence is not told of each monitor
+            ctx.held_up(str(error))
+        if op.interval_ms:
+            return ExecStatus.NOT_CONNECTED, ActionResult(Ocf.ERR_GENERIC, str(error))
+        called_off = run.cancelled.wait(min(_REFUSED_S if is_refusal else _RETRY_S, ctx.left_s()))
+        if called_off or (ctx.over() and not self._has_time_again(run)):
+            return self._out_of_time(run, str(error))
+        return None
+
+    def _out_of_time(self, run: _Run, why: str) -> tuple[ExecStatus, ActionResult]:
+        """Also where what held it up has ended just before: what was left of its time says nothing."""
+        op = run.op
+        with self._wakeup:
+            was_held = run.holdups.total_s(self._clock()) >= min(_HELD_S, op.timeout_ms / 2000)
+            if was_held and op.task in _MAY_BE_PUT_OFF and not op.interval_ms:
+                return ExecStatus.NOT_CONNECTED, ActionResult(Ocf.ERR_GENERIC, run.holdups.last_why)
+        return ExecStatus.TIMEOUT, ActionResult(Ocf.ERR_GENERIC, why)
 
     def _has_time_again(self, run: _Run) -> bool:
         """Whether an action whose time is over gets the same time anew: the API server was away in between, and nothing
@@ -467,6 +524,7 @@ class Executor:
                     return False
                 run.breaks += seen_s > 0  # it is there now: no action lasts for ever because it comes and goes
                 run.counted_from, run.deadline = now, now + run.op.timeout_ms / 1000
+                run.holdups = _Holdups(run.holdups.why, now, run.holdups.why)
                 self._wakeup.notify_all()
             return True
 
@@ -486,6 +544,10 @@ class Executor:
         def cancelled() -> bool:
             return run.cancelled.is_set() or not self._may_act()
 
+        def held_up(why: str) -> None:
+            with self._wakeup:
+                run.holdups.note(why, self._clock())
+
         in_set = number_of(op.name) is not None
         return ActionContext(
             resource=op.resource,
@@ -495,9 +557,11 @@ class Executor:
             meta={**op.meta, **around.orders(op.name)} if in_set else op.meta,
             interval_ms=op.interval_ms,
             deadline=run.deadline - self._margin_s(op),
+            timeout_s=op.timeout_ms / 1000,
             kube=around.kube.behind(unless_called_off(lambda: not cancelled())) if around.kube else None,
             cache=around.cache,
             cancelled=cancelled,
+            held_up=held_up,
             cluster=around.cluster,
             log=log.bind(resource=op.name, task=op.task, node=op.node),
             options=around.options,
@@ -552,11 +616,11 @@ class Executor:
         waited = run.op.timeout_ms / 1000
         reason = f"{run.op.task} of {run.op.name} on {run.op.node} did not end within {waited:g} s"
         began = time.time() - (self._clock() - run.started_at)
-        self._report(run, ExecStatus.TIMEOUT, ActionResult(Ocf.ERR_GENERIC, reason), began)
+        self._report(run, *self._out_of_time(run, reason), began)
 
     def _report(self, run: _Run, status: ExecStatus, result: ActionResult, began: float) -> None:
         now = self._clock()
-        if status is ExecStatus.NOT_CONNECTED:
+        if status is ExecStatus.NOT_CONNECTED and run.op.interval_ms:
             log.info("monitor_without_answer", resource=run.op.name, node=run.op.node, reason=result.reason)
             return
         if run.op.interval_ms and not self._is_news(run, status, result, began):

@@ -53,7 +53,7 @@ class Unauthorized(KubeError):
 
 
 class Forbidden(KubeError):
-    """403: known, but without the right to do this; also what an admission policy denies."""
+    """403: known, but without the right to do this; also what an admission policy or webhook denies."""
 
 
 class Unavailable(KubeError):
@@ -96,8 +96,8 @@ def from_status(code: int, body: bytes, headers: Mapping[str, str], asked: str, 
     kind = _BY_REASON.get(reason) or _BY_CODE.get(code) or (Unavailable if code == 429 or code >= 500 else KubeError)
     if kind is Invalid and _is_another_object(status):
         kind, reason = Conflict, "Conflict"
-    elif kind is Invalid and " is forbidden: " in said:
-        kind = Forbidden  # by a ValidatingAdmissionPolicy, whose own reason is Invalid unless it names another one
+    elif kind is Invalid and (" is forbidden: " in said or said.startswith("admission webhook ")):
+        kind = Forbidden  # unless they name another code, a ValidatingAdmissionPolicy says 422 and a webhook 400
     elif kind is Unauthorized:
         said = f"the Kubernetes API server at {server} does not accept our credentials ({said}); check the kubeconfig"
     elif kind is Unavailable:

@@ -382,6 +382,12 @@ def on_node(kube: Kube, node: str, namespace: str = "") -> list[Obj]:
     return kube.list(POD.collection(namespace), field_selector=f"spec.nodeName={node}").items
 
 
+def is_in_grace(pod: Mapping[str, Any], now: datetime) -> bool:
+    """Whether it is being deleted and its time to end is not over, which the API server notes by its own clock."""
+    over_at = pod["metadata"].get("deletionTimestamp")
+    return bool(over_at) and now < datetime.fromisoformat(over_at)
+
+
 def delete_gracefully(kube: Kube, pod: Mapping[str, Any], grace_s: int | None = None) -> None:
     """Have the kubelet stop this very pod, in its own grace period or the given one. One that is gone already is no
     error.

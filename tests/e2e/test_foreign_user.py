@@ -1,27 +1,31 @@
-"""A host crashes while somebody else's pod waits for the same disk."""
+"""Somebody else's pod wants the same disk, at a failover and at a move."""
 
 from __future__ import annotations
 
 import pytest
+from fixtures.live_cluster import CLUSTER
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 _PODS = "/api/v1/namespaces/default/pods"
+
+
+def _backup(node: str) -> dict[str, object]:
+    spec = {
+        "nodeName": node,
+        "containers": [{"name": "c", "image": "hamgr/kvapp", "command": ["sleep", "1000"]}],
+        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "kv-data"}}],
+        "terminationGracePeriodSeconds": 1,
+    }
+    return {"metadata": {"name": "backup"}, "spec": spec}
 
 
 @pytest.mark.parametrize("where", ["beside the standby", "on the third node"])
 def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
     host, standby = live.host(), live.standby()
     (third,) = {"n1", "n2", "n3"} - {host, standby}
-    volume = {"name": "v", "persistentVolumeClaim": {"claimName": "kv-data"}}
-    spec = {
-        "nodeName": standby if where == "beside the standby" else third,
-        "containers": [{"name": "c", "image": "hamgr/kvapp", "command": ["sleep", "1000"]}],
-        "volumes": [volume],
-        "terminationGracePeriodSeconds": 1,
-    }
     fences = len(live.fences())
     with live.writing(where.split()[-1]):
-        live.request("post", _PODS, {"metadata": {"name": "backup"}, "spec": spec})
+        live.request("post", _PODS, _backup(standby if where == "beside the standby" else third))
         live.wait(lambda: live.said()[0] == 1)
         live.sandbox.crash(host)
         live.wait(lambda: any(each.code == "waits" and "backup" in each.text for each in live.status().findings))
@@ -32,4 +36,19 @@ def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
     assert [record.target.node for record in live.fences()[fences:]] == [host]
     assert not [event.text for event in live.events() if "start of" in event.text and "failed" in event.text]
     live.sandbox.start(host)
+    live.await_whole()
+
+
+def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fenced(live):
+    live.apply(CLUSTER.replace("{claim: kv-data}}", "{claim: kv-data}, operations: {stop: {timeout: 4s}}}"))
+    host, fences = live.host(), live.fences()
+    live.request("post", _PODS, _backup(host))
+    assert live.hamgr("standby", host).returncode == 0
+    live.wait(lambda: any(each.code == "put_off" and "backup" in each.text for each in live.events()))
+    live.wait(lambda: any(each.code == "held-up" and "backup" in each.text for each in live.status().findings))
+    live.request("delete", f"{_PODS}/backup")
+    live.wait(lambda: live.moved_from(host))
+    assert (live.fences(), live.status().failed) == (fences, ())
+    assert live.hamgr("unstandby", host).returncode == 0
+    live.apply()
     live.await_whole()

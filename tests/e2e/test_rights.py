@@ -149,3 +149,19 @@ def crash_and_come_back(live) -> None:
         "out-of-service" in taint["key"]
         for taint in live.request("get", f"/api/v1/nodes/{host}")["spec"].get("taints", [])
     )
+
+
+def test_rights_that_are_taken_away_hold_up_a_move_and_cost_no_node(live):
+    live.await_whole()
+    host, fences = live.host(), live.fences()
+    bindings = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
+    binding = live.request("get", f"{bindings}/hamgrd")
+    with live.writing("without-rights"):
+        live.request("delete", f"{bindings}/hamgrd")
+        assert live.hamgr("standby", host).returncode == 0
+        live.wait(lambda: any(each.code == "held-up" and "forbidden" in each.text for each in live.status().findings))
+        assert live.host() == host
+        live.request("post", bindings, binding | {"metadata": {"name": "hamgrd"}})
+        live.wait(lambda: live.moved_from(host))
+    assert (live.fences(), live.status().failed) == (fences, ())
+    assert live.hamgr("unstandby", host).returncode == 0

@@ -24,7 +24,7 @@ from hamgr.controller.transition.disk_order import holder, holds_disk
 from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
-from hamgr.executor.ocf import Ocf
+from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import PREFIXES, SAVED, SEED, attributes_of, is_in_step
 from hamgr.scheduler.transition import GraphAction
@@ -73,6 +73,9 @@ class OperationResults:
         if fenced or (action is None and result.op.interval_ms == 0):
             if result.op.key != PARK:
                 log.info("late_result_dropped", resource=result.op.name, task=result.op.task, node=result.op.node)
+            return
+        if result.exec_status is ExecStatus.NOT_CONNECTED and run is not None and action is not None:
+            self._put_off(run, action, result)
             return
         if action is not None and found(action, int(result.rc)):
             result = self._whose(action, result)
@@ -163,6 +166,16 @@ class OperationResults:
         if not other:
             return result
         return replace(result, rc=Ocf.NOT_RUNNING, reason=f"what is there is {other}")
+
+    def _put_off(self, run: TransitionRun, action: GraphAction, result: OpResult) -> None:
+        """An action that was held up until its time was over. How far it has come is not known, as with one of an
+        earlier leader: a probe tells, and the scheduler orders it again if it is still wanted then."""
+        op = result.op
+        if action.id in run.graph.in_flight:
+            run.graph.fail(action.id)
+        text = f"{op.task} of {op.name} on {op.node} is put off: {result.reason}"
+        self._recorder.emit("put_off", text, level="warning", node=op.node, resource=op.name)
+        self._transitions.reschedule(f"{op.task} of {op.name} on {op.node} is put off")
 
     def _note_waiting(self, run: TransitionRun, action: GraphAction, executed: Result, result: OpResult) -> None:
         """A start that has begun nothing is no failure: it was looked, and the resource is not there."""

@@ -81,6 +81,7 @@ class Reporter:
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
         self._observations = parts.observations
+        self._executor = parts.executor
         self._fences = leader.fences
         self._clock = parts.clock
         self._now = parts.now
@@ -196,7 +197,8 @@ class Reporter:
             accounts=self._outlook.accounts(down, ask=not insight.under_way.issuperset(down)),
             unwarmed=dict(insight.unwarmed.items() - warm),
         )
-        found = self._patience.settle((*assess(replace(document, findings=()), insight), *self._sight()), self._clock())
+        hindrances = [*self._sight()] or self._held_up()
+        found = self._patience.settle((*assess(replace(document, findings=()), insight), *hindrances), self._clock())
         return document.with_findings((*found, *document.findings))
 
     def _quickly_said(self) -> StatusDoc:
@@ -228,6 +230,13 @@ class Reporter:
                 "moved or fenced meanwhile (`kubectl get --raw /readyz`)"
             )
             yield Lasting(Finding("api-silent", text), _BLINK_S)
+
+    def _held_up(self) -> list[Lasting]:
+        found = []
+        for op, why in sorted(self._executor.held_up(), key=lambda held: held[0].identity):
+            text = f"{op.task} of {op.name} on {op.node} is held up: {why}. It is tried again, and counts as no failure"
+            found.append(Lasting(Finding("held-up", text, resource=op.name, node=op.node), _BLINK_S))
+        return found
 
     def _node(self, node: str) -> NodeStatus:
         member = self._observations.members.get(node)

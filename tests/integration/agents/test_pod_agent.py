@@ -1015,6 +1015,19 @@ def test_what_is_on_record_of_a_start_is_enough_to_stop_it(
         agent.perform("stop", replace(ctx, deadline=ctx.clock() + 1))
 
 
+@pytest.mark.parametrize(("asked_s", "timeout_s", "given_s"), [(60, 90, 60), (300, 90, 75), (30, 12, 8)])
+def test_a_pod_is_killed_before_its_stop_runs_out_of_time(
+    world: ScriptedCluster, context: Context, agent: PodAgent, asked_s: int, timeout_s: int, given_s: int
+) -> None:
+    ctx = context("db", "n1", template=PLAIN | {"terminationGracePeriodSeconds": asked_s})
+    assert agent.perform("start", ctx).rc is Ocf.OK
+    world.script.stubborn.add("db-n1")
+    stop = replace(ctx, timeout_s=timeout_s, cancelled=lambda: is_terminating(pod(world.kube, "db-n1")))
+    with pytest.raises(ActionTimeout):
+        agent.perform("stop", stop)
+    assert pod(world.kube, "db-n1")["metadata"]["deletionGracePeriodSeconds"] == given_s
+
+
 def parked_beside(world: ScriptedCluster, context: Context, agent: PodAgent) -> ActionContext:
     """The database on n1, a parked pod on n2; the stop that is meant to leave nothing."""
     world.add_volume("data")

@@ -289,12 +289,47 @@ def test_a_disk_that_does_not_attach_is_explained(world: ScriptedCluster, contex
         AGENT.perform("start", context("disk", "n1", timeout_s=0.5, claim="data"))
 
 
-def test_stop_refuses_while_a_pod_uses_the_disk(world: ScriptedCluster, context: Context) -> None:
+@pytest.mark.parametrize(
+    ("clusters", "kubelet", "is_held_up"),
+    [(["other"], "", True), (["other"], "it hangs", False), (["test"], "", False), (["other", "test"], "", False)],
+)
+def test_stop_refuses_while_a_pod_uses_the_disk_and_blames_no_node_for_a_foreign_one(
+    world: ScriptedCluster, context: Context, clusters: list[str], kubelet: str, is_held_up: bool
+) -> None:
     volume = world.add_volume("data")
-    run_pod(world, "busy", "n1")
-    with pytest.raises(ActionTimeout, match="pod busy still uses it"):
-        AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
+    for cluster in clusters:
+        pod = user_pod(f"busy-{cluster}", "n1")
+        pod["metadata"]["labels"] = {"hamgr.io/cluster": cluster}
+        world.kube.post(POD.collection("default"), pod)
+    wait_until(lambda: where(world.kube, volume) == [("n1", True)])
+    said: list[str] = []
+    ctx = context("disk", "n1", timeout_s=1, claim="data")
+    with pytest.raises(ActionTimeout, match=f"pod busy-{clusters[-1]}.* still uses it"):
+        AGENT.perform("stop", replace(ctx, held_up=said.append, host=lambda _: HostView(kubelet)))
+    assert {bool(why) for why in said} == {is_held_up}
     assert where(world.kube, volume) == [("n1", True)]
+
+
+def test_the_grace_period_of_a_pod_does_not_count_against_the_stop_of_its_disk(
+    world: ScriptedCluster, context: Context
+) -> None:
+    """As when a leader has taken over in the middle of a long shutdown."""
+    volume = world.add_volume("data")
+    pod = user_pod("db-n1", "n1")
+    pod["metadata"]["labels"] = {"hamgr.io/cluster": "test"}
+    uid = world.kube.post(POD.collection("default"), pod)["metadata"]["uid"]
+    wait_until(lambda: where(world.kube, volume) == [("n1", True)])
+    world.script.stubborn.add("db-n1")
+
+    def is_held_up(grace_s: int) -> bool:
+        said: list[str] = []
+        world.kube.delete(POD.path("db-n1", "default"), uid=uid, grace=grace_s)
+        with pytest.raises(ActionTimeout, match="pod db-n1 still uses it"):
+            AGENT.perform("stop", replace(context("disk", "n1", timeout_s=1, claim="data"), held_up=said.append))
+        return bool(said[-1])
+
+    assert is_held_up(300)
+    wait_until(lambda: not is_held_up(1))
 
 
 def test_stop_ends_a_parked_pod_that_came_alive_with_the_disk(world: ScriptedCluster, context: Context) -> None:

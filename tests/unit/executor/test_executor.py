@@ -18,7 +18,7 @@ from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
 from hamgr.kube.cache import Cache
-from hamgr.kube.errors import Forbidden, Unavailable
+from hamgr.kube.errors import Forbidden, Invalid, Unauthorized, Unavailable
 from hamgr.kube.objects import Kind
 
 Behavior = Callable[[ActionContext], ActionResult]
@@ -170,14 +170,14 @@ def test_an_agent_that_gives_up_in_time_explains_itself(bench: Bench) -> None:
 
 def test_failures_of_all_sorts_become_results(bench: Bench) -> None:
     def refuse(_: ActionContext) -> ActionResult:
-        raise Forbidden(403, "Forbidden", "pods is forbidden")
+        raise Invalid(422, "Invalid", "the pod is invalid")
 
     def explode(_: ActionContext) -> ActionResult:
         raise ZeroDivisionError("oops")
 
     bench.agent.behaviors |= {"start": refuse, "stop": explode}
     for task, status, words in (
-        ("start", ExecStatus.DONE, "pods is forbidden"),
+        ("start", ExecStatus.DONE, "the pod is invalid"),
         ("stop", ExecStatus.ERROR, "agent scripted failed in stop of r: ZeroDivisionError: oops"),
         ("promote", ExecStatus.DONE, "has no action 'promote'"),
     ):
@@ -255,13 +255,62 @@ def test_an_api_server_that_does_not_answer_says_nothing_about_a_resource(bench:
     bench.agent.behaviors |= {"monitor": ask, "start": ask}
     bench.executor.run(op("start", "short", timeout_ms=500))
     given_up = bench.result()
-    assert (given_up.exec_status, given_up.reason) == (ExecStatus.TIMEOUT, "the API server refuses connections")
+    assert (given_up.exec_status, given_up.reason) == (ExecStatus.NOT_CONNECTED, "the API server refuses connections")
     bench.executor.schedule_recurring(op("monitor", interval_ms=10))
     bench.executor.run(op("start", "patient"))
     wait_until(lambda: [call[1] for call in bench.agent.calls].count("r") > 3)
     assert bench.silent()
     down.clear()
     assert {bench.result().rc for _ in range(2)} == {Ocf.OK}
+
+
+@pytest.mark.parametrize("task", ["start", "stop", "monitor"])
+@pytest.mark.parametrize("kind", [Forbidden, Unauthorized])
+def test_what_the_api_server_refuses_is_tried_again_and_has_not_failed(
+    bench: Bench, task: str, kind: type[Forbidden]
+) -> None:
+    def refuse(_: ActionContext) -> ActionResult:
+        raise kind(403, "Forbidden", "pods is forbidden")
+
+    bench.agent.behaviors[task] = refuse
+    bench.executor.run(op(task, timeout_ms=600))
+    given_up = bench.result()
+    assert (given_up.exec_status, given_up.reason) == (ExecStatus.NOT_CONNECTED, "pods is forbidden")
+    bench.executor.run(op(task))
+    wait_until(lambda: bench.executor.held_up() == [(op(task), "pods is forbidden")])
+    del bench.agent.behaviors[task]
+    assert bench.result().rc is Ocf.OK
+    assert bench.executor.held_up() == []
+
+
+def test_a_monitor_that_may_not_look_finds_no_failure(bench: Bench) -> None:
+    def refuse(_: ActionContext) -> ActionResult:
+        raise Forbidden(403, "Forbidden", "pods is forbidden")
+
+    bench.agent.behaviors["monitor"] = refuse
+    bench.executor.schedule_recurring(op("monitor", interval_ms=10))
+    wait_until(lambda: [why for _, why in bench.executor.held_up()] == ["pods is forbidden"])
+    del bench.agent.behaviors["monitor"]
+    assert bench.result().rc is Ocf.OK
+    assert bench.executor.held_up() == []
+
+
+@pytest.mark.parametrize(
+    ("held_s", "status"), [(0.0, ExecStatus.TIMEOUT), (0.6, ExecStatus.NOT_CONNECTED), (60, ExecStatus.NOT_CONNECTED)]
+)
+def test_a_stop_has_failed_only_when_it_has_had_its_time(bench: Bench, held_s: float, status: ExecStatus) -> None:
+    """Also one that is in the middle of a request when its time is over."""
+    gate = bench.gate()
+
+    def stop(ctx: ActionContext) -> ActionResult:
+        ctx.held_up("a backup uses the disk")
+        gate.wait(held_s)
+        ctx.held_up("")
+        return stuck(gate)(ctx)
+
+    bench.agent.behaviors["stop"] = stop
+    bench.executor.run(op("stop", timeout_ms=1000))
+    assert bench.result().exec_status is status
 
 
 def test_actions_of_one_instance_run_one_after_another(bench: Bench) -> None:

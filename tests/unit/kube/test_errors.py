@@ -32,6 +32,7 @@ def test_an_answer_that_ends_in_the_middle_is_told_as_such() -> None:
             "pods \"db-n1\" is forbidden: ValidatingAdmissionPolicy 'freeze' with binding 'b' denied request: x",
             Forbidden,
         ),
+        ('admission webhook "freeze.example.org" denied the request: not today', Forbidden),
         ('Pod "db-n1" is invalid: spec.hostname: Forbidden: may not be set', Invalid),
     ],
 )
