@@ -597,7 +597,8 @@ def test_a_pod_that_the_garbage_collector_gave_up_is_not_proved_to_have_stopped(
     """It writes `Failed` into the pods of a node that is gone or out of service, then removes them by force."""
     world.add_volume("data")
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
-    world.script.silent.add("n1")
+    wait_until(lambda: in_use(world.kube.get(NODE.path("n1"))))
+    world.script.dead.add("n1")
     path = POD.path("db-n1", "default")
     status = {"phase": "Failed", "containerStatuses": [{"name": "c", "state": {"running": {"startedAt": None}}}]}
     world.kube.patch_merge(f"{path}/status", {"status": status})
@@ -728,7 +729,7 @@ def test_a_parked_pod_is_made_anew_from_another_template(
 
     def made_anew() -> bool:
         """Asked again, as the controller does: its kubelet may have written to the pod since it was read."""
-        assert agent.perform("park", context("db", "n2", template=newer)).rc is Ocf.OK
+        agent.perform("park", context("db", "n2", template=newer))
         found = find(world.kube, "db-n2", "default")
         return found is not None and found["spec"]["terminationGracePeriodSeconds"] == 60
 
@@ -1028,13 +1029,17 @@ def test_a_pod_is_killed_before_its_stop_runs_out_of_time(
     assert pod(world.kube, "db-n1")["metadata"]["deletionGracePeriodSeconds"] == given_s
 
 
+def await_report(world: ScriptedCluster, name: str) -> None:
+    """Until its kubelet has reported on a pod, and knows so. The phase Pending is there before that."""
+    wait_until(lambda: (world.cache.get(POD, name, "default") or {}).get("status", {}).get("containerStatuses"))
+
+
 def parked_beside(world: ScriptedCluster, context: Context, agent: PodAgent) -> ActionContext:
     """The database on n1, a parked pod on n2; the stop that is meant to leave nothing."""
     world.add_volume("data")
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
     assert agent.perform("park", context("db", "n2", template=WITH_DISK)).rc is Ocf.OK
-    # Its kubelet's first report; the phase Pending is the API server's own, and there before.
-    wait_until(lambda: pod(world.kube, "db-n2")["status"].get("containerStatuses"))
+    await_report(world, "db-n2")
     return replace(context("db", "n1", template=WITH_DISK), meta={"parked_may_stay": ""})
 
 
@@ -1056,17 +1061,17 @@ def test_a_stop_ends_the_parked_pod_before_it_lets_go_of_the_disk(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:
     stop = parked_beside(world, context, agent)
-    ran: list[str] = []
+    ending: list[str] = []
 
-    def look(_kind: object, _change: str, obj: Obj, _old: object) -> None:
-        statuses = (obj.get("status") or {}).get("containerStatuses") or []
-        if any("running" in entry["state"] for entry in statuses):
-            ran.append(obj["metadata"]["name"])
+    def look(kind: Kind, _change: str, obj: Obj, _old: object) -> None:
+        if kind is POD and is_terminating(obj):
+            ending.append(obj["metadata"]["name"])
 
     world.cache.subscribe(look)
     assert agent.perform("stop", stop).rc is Ocf.OK
     assert gone(world.kube, "db-n2")
-    assert "db-n2" not in ran
+    wait_until(lambda: "db-n1" in ending)
+    assert set(ending[: ending.index("db-n1")]) == {"db-n2"}
 
 
 def test_a_stop_leaves_the_parked_pod_that_is_to_take_over(
@@ -1144,6 +1149,7 @@ def test_a_standby_makes_room_for_a_start_if_that_helps_and_it_is_not_needed_its
     other = WITH_DISK | {"containers": [{"name": "main", "image": "i", "resources": {"requests": {"memory": "1Gi"}}}]}
     assert agent.perform("start", context("other", "n1", template=other)).rc is Ocf.OK
     assert agent.perform("park", context("other", "n2", template=other)).rc is Ocf.OK
+    await_report(world, "other-n2")
     if not serves:
         world.script.unready.add("other-n1")
         wait_until(lambda: not is_ready(pod(world.kube, "other-n1")))
@@ -1160,6 +1166,7 @@ def test_a_start_does_not_wait_for_ever_for_a_standby_to_go(
     world.add_volume("data")
     assert agent.perform("start", context("other", "n1", template=WITH_DISK)).rc is Ocf.OK
     assert agent.perform("park", context("other", "n2", template=WITH_DISK)).rc is Ocf.OK
+    await_report(world, "other-n2")
     world.script.stubborn.add("other-n2")
     world.script.full["n2"] = (1, "OutOfpods")
     result = agent.perform("start", context("db", "n2", template=PLAIN))

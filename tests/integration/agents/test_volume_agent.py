@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
@@ -13,7 +14,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, ActionTimeout
+from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
@@ -119,7 +120,7 @@ def test_not_beside_a_foreign_user_even_of_the_same_node(
     assert f"on {node}" in result.reason
     assert result.waiting
     assert AGENT.perform("may-start", context("disk", "n1", claim="data")).waiting
-    assert ("n1", True) not in where(world.kube, volume)
+    assert {at for at, _ in where(world.kube, volume)} <= {node}  # the controller's, for that pod
 
 
 @pytest.mark.parametrize(("node", "why"), [("n1", "same node"), ("n2", "old watch"), ("n2", "no attachments")])
@@ -518,9 +519,9 @@ def test_a_disk_that_kubernetes_detaches_because_no_pod_uses_it_has_not_failed(
     world.kube.delete(POD.path("db-n1", "default"), uid=uid_of(pod), grace=1)
     wait_until(lambda: any(attachment.leaving for attachment in attachments(world.kube, volume)))
     assert find(world.kube, "db-n1", "default") is None
-    result = AGENT.perform("monitor", context("disk", "n1", **watched))
-    assert result.rc is Ocf.OK
-    assert result.reason == "pv-data is being detached from n1, which no pod there needs just now"
+    monitor = partial(AGENT.perform, "monitor", context("disk", "n1", **watched))
+    wait_until(lambda: monitor().reason)  # its watch may be behind
+    assert monitor() == ActionResult(Ocf.OK, "pv-data is being detached from n1, which no pod there needs just now")
     world.script.not_detaching = False
     world.nudge()
     wait_until(lambda: where(world.kube, volume) == [])

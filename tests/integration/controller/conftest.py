@@ -344,6 +344,10 @@ class Site:
             and any(resource.id == "db" and resource.role == "Started" for resource in status.resources)
         )
 
+    def at_rest(self) -> bool:
+        """Whether the leader has carried out all that it has heard of, and published that: its status may be older."""
+        return not self.ask("rest", {})["doing"] and self.idle()
+
     def events(self, code: str) -> list[Event]:
         return [event for event in map(Event.from_value, (v for _, v in read_events(self.store))) if event.code == code]
 

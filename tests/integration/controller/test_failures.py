@@ -41,7 +41,7 @@ def test_failures_outlive_the_leader(site):
     site.agent.failing[("monitor", "n1")] = Ocf.ERR_GENERIC
     wait_until(lambda: fail_count(site, "n1") != "0")
     del site.agent.failing[("monitor", "n1")]
-    wait_until(site.idle)
+    wait_until(site.at_rest)
     before = fail_count(site, "n1")
     site.start("n2")
     first.stop()
@@ -76,6 +76,7 @@ def test_resources_of_a_silent_node_start_elsewhere_once_it_is_fenced(site):
     site.silence("n1")
     wait_until(lambda: site.session.nodes() == ["n1"])
     wait_until(lambda: next(node for node in site.status().nodes if node.name == "n1").unclean)
+    wait_until(lambda: site.status().fencing)
     assert site.agent.called("start", "n2") + site.agent.called("start", "n3") == 0
     (pending,) = site.status().fencing
     assert (pending.target, pending.outcome) == ("n1", "pending")
@@ -137,8 +138,8 @@ def test_a_fenced_node_that_is_back_takes_part_again(site):
     (where,) = site.agent.where("db")
     site.agent.dead.clear()
     site.join("n1")
-    wait_until(lambda: all(node.online for node in site.status().nodes))
-    wait_until(site.idle)
+    wait_until(lambda: site.cluster_state("n1").get("standing") == "member")
+    wait_until(site.at_rest)
     assert site.agent.where("db") == {where}  # stickiness: it does not move back by itself
     assert site.agent.called("start", "n1") == 1
     assert len(site.session.asked) == 1

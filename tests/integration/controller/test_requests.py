@@ -22,7 +22,7 @@ def test_a_move_goes_there_and_clear_takes_it_back(site):
     wait_until(lambda: site.runs_on("n2"))
     assert site.ask("clear", {"resource": "db", "node": ""}) == {"cleared": ["cli-prefer-db"]}
     assert site.ask("clear", {"resource": "db", "node": ""}) == {"cleared": []}
-    wait_until(site.idle)
+    wait_until(site.at_rest)
     assert site.runs_on("n2")  # stickiness of 100 beats the preference of 50
 
 
@@ -202,7 +202,7 @@ def test_a_move_for_once_ends_when_it_is_done(site):
     site.ask("move", {"resource": "db", "node": "n2", "once": True})
     wait_until(lambda: site.runs_on("n2"))
     wait_until(lambda: site.store.get("state/overrides").value["locations"] == [])
-    wait_until(site.idle)
+    wait_until(site.at_rest)
     assert site.runs_on("n2")
 
 
@@ -212,7 +212,7 @@ def test_a_restart_stops_and_starts_and_leaves_nothing_behind(site):
     assert site.ask("restart", {"resource": "db"}) == {}
     wait_until(lambda: site.agent.called("start", "n1") == starts + 1)
     assert site.agent.called("stop", "n1") == stops + 1
-    wait_until(lambda: site.ask("rest", {}) == {"doing": ""})
+    wait_until(site.at_rest)
     assert site.store.get("state/overrides").value["resources"] == {}
     site.ask("target-role", {"resource": "db", "role": "Stopped"})
     wait_until(lambda: site.agent.where("db") == set())

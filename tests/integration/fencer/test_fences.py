@@ -415,7 +415,7 @@ def test_a_living_kubelet_is_left_to_report_the_unmount_itself(
     world: World, make_fencer: Callable[..., Fencer], records: MemoryRecords
 ) -> None:
     record = make_fencer().fence(Target("n1", alive=True), LOST, "x")
-    wait_until(lambda: records.saved[record.id].phase is Phase.RELEASE)
+    wait_until(lambda: records.saved.get(record.id, record).phase is Phase.RELEASE)
     assert world.volume.unique_name in world.in_use()
     world.set_node("n1", ready="True", in_use=(OTHER_IN_USE,))
     wait_until(lambda: records.saved[record.id].outcome is Outcome.SUCCEEDED)
@@ -432,7 +432,7 @@ def test_a_lost_nodes_kubelet_is_left_to_report_the_unmount_for_as_long_as_it_li
         return node in living
 
     record = make_fencer(kubelet_lives=lives).fence(N1, LOST, "x")
-    wait_until(lambda: records.saved[record.id].phase is Phase.RELEASE)
+    wait_until(lambda: records.saved.get(record.id, record).phase is Phase.RELEASE)
     count = len(asked)
     wait_until(lambda: len(asked) > count + 3)
     assert world.volume.unique_name in world.in_use()
@@ -521,7 +521,7 @@ def test_stop_of_a_pod_that_was_removed_by_force_falls_to_the_next_level(
 ) -> None:
     target = Target("n1", pods=(("default", "db-n1"),))
     record = make_fencer().fence(target, LOST, "x", [LevelConfig("stop"), LevelConfig("volume")])
-    wait_until(lambda: records.saved[record.id].phase is Phase.STOP)
+    wait_until(lambda: record.id in records.saved and records.saved[record.id].phase is Phase.STOP)
     pod = world.kube.get(POD.path("db-n1", "default"))
     world.kube.delete(POD.path("db-n1", "default"), uid=pod["metadata"]["uid"], grace=0)
     wait_until(lambda: records.saved[record.id].outcome is Outcome.SUCCEEDED)
@@ -545,10 +545,11 @@ def test_a_second_request_for_the_same_joins_the_first(
 
 
 def test_events_tell_of_the_fence(world: World, fence: RunFence) -> None:
+    earlier = world.kube.list("/api/v1/events").items
     fence()
 
     def told() -> set[tuple[str, str]]:
-        events = world.kube.list("/api/v1/events").items
+        events = [event for event in world.kube.list("/api/v1/events").items if event not in earlier]
         return {(event["involvedObject"]["kind"], event["reason"]) for event in events}
 
     wait_until(lambda: {("Node", "Fencing"), ("Pod", "Fencing"), ("Node", "Fenced"), ("Pod", "Fenced")} <= told())
