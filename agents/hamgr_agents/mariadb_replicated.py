@@ -216,15 +216,18 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def _why_not_begin(self, ctx: ActionContext) -> ActionResult | None:
         record = before = from_json(ctx.record.read())
-        if record.master is None and (former := self._former(ctx)):
+        is_void = _has_lost_all_disks(ctx, record)  # what is on record speaks of data that are nowhere
+        if (record.master is None or record.anew or is_void) and (former := self._former(ctx)):
             ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: former}
             if any(not has_ended(pod) for pod in access(ctx).cache.list(POD, labels=ours)):
                 told = f"its data are those of {former}, of which something still runs"
                 return waiting(told)
             ctx.record.take_over(former)
             record = before = from_json(ctx.record.read())
-        if _has_lost_all_disks(ctx, before):  # what is on record speaks of data that are nowhere
-            anew = before.begun_anew().to_json()
+            is_void = _has_lost_all_disks(ctx, record)
+        numbers = {peer.number for peer in ctx.peers}
+        if is_void or (before.anew and before.master not in numbers):
+            anew = before.begun_anew(numbers).to_json()
             record = from_json(ctx.record.update(lambda now: anew if from_json(now) == before else now))
         if ctx.number != (record.master or 0) and (record.master is None or record.anew):
             first = ctx.instance.replace(f":{ctx.number}", f":{record.master or 0}")

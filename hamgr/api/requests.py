@@ -203,9 +203,11 @@ class Constrained:
 
 @dataclass(frozen=True, slots=True)
 class Rest:
-    """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be."""
+    """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be. waiting: the starts that
+    have begun to wait for something outside since the last order."""
 
     doing: str
+    waiting: str = ""
 
 
 @dataclass(frozen=True, slots=True)

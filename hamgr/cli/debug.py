@@ -47,7 +47,7 @@ def debug(ctx: click.Context, action: str, resource: str, node: str, output: str
     try:
         if action != "monitor":
             with suppress(CommandError):  # then the leader says what it is at
-                until_rest(store, _REST_S)
+                until_rest(store, _REST_S, with_starts=False)
         answer = follow(store, Debug(action, resource, node), _LONGEST_S, _printer(output, told))
     finally:
         store.close()

@@ -110,7 +110,7 @@ def drain(ctx: click.Context, /, node: str, yes: bool, wait_s: float, output: st
         if found.stranded:
             confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Go on?", yes)
         ask_through(store, Standby(node=node, on=True))
-        until_rest(store, wait_s)
+        until_rest(store, wait_s, with_starts=False)
         left = [name for name, nodes in read_live(store).places().items() if node in nodes]
     finally:
         store.close()

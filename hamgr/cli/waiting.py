@@ -52,12 +52,17 @@ def wait(ctx: click.Context, timeout: float, output: str) -> int:
     return Exit.OK
 
 
-def until_rest(store: Store, timeout_s: float | None) -> None:
-    """Ask the leader until nothing is under way; None: do not wait. Raises CommandError after so long, StoreError."""
+def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = True) -> None:
+    """Ask the leader until nothing is under way; None: do not wait. Raises CommandError after so long, StoreError.
+
+    with_starts: also until the starts have got what they have begun to wait for, which is said once.
+    """
     if timeout_s is None:
         return
-    deadline = time.monotonic() + timeout_s
-    while doing := ask_through(store, AskRest()).doing:
+    deadline, told = time.monotonic() + timeout_s, ""
+    while doing := (rest := ask_through(store, AskRest())).doing or (rest.waiting if with_starts else ""):
+        if not rest.doing and doing != told:
+            click.echo(told := doing, err=True)
         if time.monotonic() >= deadline:
             text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
             raise CommandError(text, Exit.TIMEOUT)

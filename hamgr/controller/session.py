@@ -337,6 +337,10 @@ class LeaderSession:
         if any(change.key == CONFIG for change in changes):
             self._configure(self._deps.store.read(CONFIG))
             self._parts.transitions.reschedule("the configuration has changed")
+            try:
+                self._disk_care.note_configuration()
+            except Exception:  # one odd object must not cost the leadership
+                log.exception("courtesy_failed")
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):
             self._requests.note()
 

@@ -11,7 +11,7 @@ acknowledged to from the first moment by those that still follow it since it was
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -99,9 +99,11 @@ class SetRecord:
         server, began = _promotion(self.unheard.get(number, ""))
         return state.astray(server, began) if server else Writers()
 
-    def begun_anew(self) -> SetRecord:
-        """Once all disks on record are gone, and with them all that it says of data, but for who had the newest."""
-        return SetRecord(self.master, self.term, alone="all disks of the set were deleted", anew=True)
+    def begun_anew(self, numbers: Collection[int]) -> SetRecord:
+        """Once all disks on record are gone, and with them all that it says of data, but for who had the newest.
+        numbers: of the instances that the set has now."""
+        master = self.master if self.master in numbers else 0
+        return SetRecord(master, self.term, alone="all disks of the set were deleted", anew=True)
 
     def following(self, number: int, forgotten: str = "", disk: str = "") -> SetRecord:
         """A replica is about to acknowledge, and has nothing that the master has not. forgotten: why it may have lost

@@ -9,7 +9,7 @@ from functools import partial
 import structlog
 
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.claims import Claim
@@ -20,6 +20,7 @@ from hamgr.controller.disks.workloads import Source, Workloads
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
+from hamgr.controller.transition.last_start import is_redefined
 from hamgr.controller.tree import primitives
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
@@ -166,16 +167,28 @@ class DiskCare:
         self._settled = None if ordered else situation
         self._took_s = time.thread_time() - began
 
+    def note_configuration(self) -> None:
+        """Before the scheduler is asked about a new cluster file: its templates and claims may be for other nodes."""
+        if self._cache is not None and self._cluster.configuration is not None:
+            self._look_at_bars(self._cluster.cib(), self._cache)
+
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
-        active = partial(running_on, cib, now=int(self._parts.now()))
-        bars = find_bars(cib, nodes, volumes, self._workloads.known(), active, self._cluster.agents)
+        staying = partial(self._staying_on, cib)
+        bars = find_bars(cib, nodes, volumes, self._workloads.known(), staying, self._cluster.agents)
         if bars != self._cluster_state.bars:
             self._cluster_state.set_bars(bars)
             self._transitions.reschedule(
                 "what nodes can have has changed (labels, node affinity of templates or volumes)"
             )
+
+    def _staying_on(self, cib: Cib, node: str) -> set[str]:
+        """What runs there and is not about to be restarted by another definition. Of a set all: its instances get that
+        one after the other, and a bar would move them at once."""
+        entries = (entry for entry in self._cluster_state.state(node).resources if number_of(entry.id) is None)
+        redefined = {entry.id for entry in entries if is_redefined(self._cluster.configured, entry)}
+        return set(running_on(cib, node, int(self._parts.now()))) - redefined
 
     def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
         """Whether anything was ordered: it may fail, and has to be ordered again then."""

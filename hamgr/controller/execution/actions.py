@@ -35,6 +35,7 @@ class TransitionActions:
     def __init__(self, parts: Parts) -> None:
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
+        self._transitions = parts.transitions
         self._now = parts.now
         self._agents = parts.agents
         self._peers = parts.peers
@@ -63,7 +64,10 @@ class TransitionActions:
         """Do what is no more than a change of the records, if it is anything."""
         match action.kind, action.task:
             case "crm", "clear_failcount":
+                before = self._cluster_state.state(action.node)
                 self._cluster_state.update(action.node, lambda s: history.clear_failures(s, action.history_id))
+                if self._cluster_state.state(action.node) != before:  # this transition still reckons with them
+                    self._transitions.ask_again(f"the failures of {action.history_id} on {action.node} are forgotten")
             case "rsc", "delete":
                 self._cluster_state.update(action.node, lambda s: history.forget_resource(s, action.history_id))
             case "rsc", "notify":

@@ -182,6 +182,7 @@ class RequestHandlers:
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         answer = self._handlers[type(order)](order, request.by)
         if not order.only_asks:
+            self._waiting.note_order()
             text = f"{request.by} ordered: {order.told()}"
             self._recorder.emit("order", text, kind=order.kind, by=request.by)
         return answer if isinstance(answer, Inquiry) else to_value(answer)
@@ -337,8 +338,10 @@ class RequestHandlers:
 
     def _cleanup(self, order: api.Cleanup, by: str) -> api.Cleaned:
         """As `crm_resource --cleanup`: forget failures, and what is recorded of resources that had any."""
-        wanted = {order.resource}  # a primitive, or one instance of a set
-        if order.resource and order.resource not in self._cluster.configured.primitives:
+        wanted = {order.resource}  # a primitive, one instance of a set, or what is on record alone
+        recorded = {entry.id for node in self._nodes() for entry in self._cluster_state.state(node).resources}
+        orphans = (recorded | set(map(base_of, recorded))) - set(self._ids())
+        if order.resource and order.resource not in {*self._cluster.configured.primitives, *orphans}:
             wanted = {r.id for r in self._primitives_of(order.resource)}
         nodes = [self._node(order.node)] if order.node else self._nodes()
         cleaned = []
@@ -444,7 +447,8 @@ class RequestHandlers:
         return self._orders.set_attribute(order, by)
 
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
-        return doing(self._transitions, [record.target.node for record in self._fences.running])
+        fenced = [record.target.node for record in self._fences.running]
+        return api.Rest(doing(self._transitions, fenced), ", ".join(self._waiting.news()))
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

@@ -153,12 +153,12 @@ class Orders:
         return self._now() + lifetime_s
 
 
-def doing(transitions: Transitions, fenced: Sequence[str]) -> api.Rest:
+def doing(transitions: Transitions, fenced: Sequence[str]) -> str:
     """What is under way or about to be. fenced: the nodes where something is being fenced."""
     told = [f"transition {run.number}: {run.why}" for run in transitions.all]
     told += [f"{' and '.join(fenced)} being fenced"] if fenced else []
     told += transitions.waiting_restarts
-    return api.Rest(", ".join(told) or ("" if transitions.idle else "the scheduler is about to be asked"))
+    return ", ".join(told) or ("" if transitions.idle else "the scheduler is about to be asked")
 
 
 def _text(at: float | None) -> str:

@@ -138,6 +138,6 @@ def fulfilled(
             is_done = _is_on(roles, order.node, order.role) is (order.score > 0) and unsettled().isdisjoint(primitives)
         else:
             is_done = not roles  # a restart: it is stopped, and may run again
-        if is_done:
+        if is_done or not primitives:  # or gone from the cluster file
             overrides = overrides.without(name)
     return overrides

@@ -161,13 +161,21 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding]:
                 "fencing", f"{text}; `hamgr fence history {target}` says how far it is", node=_node_of(target)
             )
     for target in dict.fromkeys(fence.target for fence in failing(doc.fencing)):
-        if target not in unclean:
+        if target not in unclean and _is_in_cluster(target, doc):
             yield Finding(
                 "fence-failed",
                 f"the last fence of {target} has failed, though nothing waits for it now: `hamgr fence history "
                 f"{target}` says what would fail the next time, too",
                 node=_node_of(target),
             )
+
+
+def _is_in_cluster(target: str, doc: StatusDoc) -> bool:
+    """Whether a node or pod can still be fenced at all: nothing else would end a warning about it."""
+    if _node_of(target):
+        return any(node.name == target for node in doc.nodes)
+    name = target.partition("/")[2]
+    return any(pod_name(leaf.id, node.name) == name for leaf in doc.leaves() for node in doc.nodes)
 
 
 def _node_of(target: str) -> str:

@@ -150,6 +150,24 @@ def test_a_zone_becomes_a_rule_by_which_the_resource_is_placed() -> None:
     assert world.where("db") == ["n3"]
 
 
+def test_a_new_template_for_other_nodes_is_not_tried_where_the_old_one_runs() -> None:
+    def in_zone(zone: str) -> str:
+        spec = f"nodeSelector: {{zone: {zone}}}, containers: [{{name: db, image: db}}]"
+        return FILE.replace('image: "db:1", claim: data, mount_path: /data', f"template: {{{spec}}}")
+
+    objects = Objects()
+    world = World.at_rest(in_zone("a"), cache=objects)
+    care = care_of(world, objects)
+    objects.zones["n1"] = "c"
+    care.note_configuration()
+    world.settle()
+    assert world.where("db") == ["n1"], "another label alone moves nothing"
+    world.apply(in_zone("b"))
+    care.note_configuration()
+    world.until(lambda: world.ops("start", "db") != [])
+    assert [op.node for op in world.ops("start", "db")] == ["n3"]
+
+
 TWO = """\
 cluster: test
 nodes: [n1, n2]

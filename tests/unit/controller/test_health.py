@@ -160,6 +160,13 @@ def test_a_fence_that_has_failed_is_critical_only_while_something_waits_for_it()
     assert found(settled) == []
 
 
+@pytest.mark.parametrize(
+    ("target", "is_told"), [("n9", False), ("default/db-n1", True), ("default/db-n9", False), ("default/old-n1", False)]
+)
+def test_nor_is_it_told_of_what_has_left_the_cluster(target: str, is_told: bool) -> None:
+    assert bool(found(replace(WELL, fencing=(FenceStatus("f", target, "failed"),)))) is is_told
+
+
 def test_a_fence_that_goes_on_is_told_also_of_a_node_that_is_back() -> None:
     """What ran there does not run any more, though nobody has found that out yet."""
     document = replace(WELL, fencing=(FenceStatus("f", "n2"), FenceStatus("g", "default/db-n1")))

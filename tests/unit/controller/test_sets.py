@@ -387,7 +387,7 @@ def test_a_change_with_which_nothing_starts_costs_one_replica(change: Callable[[
     (lost,) = {step.split()[1] for step in done}
     assert lost != promoted == promoted_in(world)
     assert len({name for name, _ in world.truth if name.startswith("db:")}) == size - 1
-    assert f"{lost} must follow again" in doing(world.parts.transitions, []).doing
+    assert f"{lost} must follow again" in doing(world.parts.transitions, [])
 
     for node in world.members:  # the image is mended, and the failures are cleaned up
         world.cluster_state.update(node, lambda state: history.clear_failures(state, lost))
@@ -654,9 +654,9 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     tell("-INFINITY")
     sets.reseed(world.parts, api.Reseed(chosen.instance), "root@vm")
     world.settle()
-    assert "must follow again before the next instance is restarted" in doing(world.parts.transitions, []).doing
+    assert "must follow again before the next instance is restarted" in doing(world.parts.transitions, [])
     tell("10")
-    assert doing(world.parts.transitions, []).doing == ""
+    assert doing(world.parts.transitions, []) == ""
 
 
 class SetWorld(World):

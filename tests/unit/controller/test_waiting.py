@@ -5,9 +5,11 @@ from __future__ import annotations
 from fixtures.leader_world import NODES, World
 
 from hamgr.cib import history
+from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.scheduler import schedule
+from hamgr.store.requests import Request
 
 WHY = "pod db-n1 cannot start: Secret default/db does not exist"
 
@@ -141,3 +143,34 @@ def test_an_answer_that_never_comes_is_not_waited_for() -> None:
         world.advance(2.0)
         world.settle()
     assert len(world.where("db")) == 1
+
+
+def order(world: World, kind: str, **body: object) -> dict[str, object]:
+    answer = RequestHandlers(world.parts, world.leader, None, None).carry_out(Request("1", kind, body, "root", 0.0))
+    assert isinstance(answer, dict)
+    return answer
+
+
+def test_what_is_not_wanted_any_more_waits_for_nothing() -> None:
+    world = waiting()
+    order(world, "target-role", resource="disk", role="Stopped")
+    world.settle()
+    world.advance(5.0)
+    assert (world.cluster_state.rules, world.ops("may-start")) == ((), [])
+    order(world, "target-role", resource="disk", role=None)
+    world.until(lambda: world.ops("start", "db") != [])
+    waits(world, world.ops("start", "db")[0])
+    world.until(lambda: world.transitions.idle)
+    assert order(world, "rest") == {"doing": "", "waiting": f"db waits: {WHY}"}
+
+
+def test_an_order_is_not_kept_waiting_by_a_start_that_has_waited_before_it() -> None:
+    world = waiting()
+    assert order(world, "rest")["waiting"] == f"db waits: {WHY}"
+    order(world, "standby", node=next(node for node in NODES if node not in world.where("disk")), on=True)
+    world.until(lambda: world.ops("start", "db") != [])
+    waits(world, world.ops("start", "db")[0])
+    world.until(lambda: world.transitions.idle)
+    assert order(world, "rest") == {"doing": "", "waiting": ""}
+    assert [rule.why for rule in world.cluster_state.rules] == [WHY]
+    assert len([code for code, _ in world.told if code == "waiting"]) == 1

@@ -18,7 +18,7 @@ from hamgr_agents.replication.instance_pod import PREPARE
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
-from hamgr.kube.errors import Unavailable
+from hamgr.kube.errors import NotFound, Unavailable
 from hamgr.kube.objects import POD, PVC, Kind
 from hamgr.kube.pods import judge_pod
 
@@ -100,6 +100,9 @@ class Disks:
         csi = [{"driver": "csi.test", "volumeHandle": handle} for handle in handles]
         self.items = [{"metadata": {"name": each["volumeHandle"]}, "spec": {"csi": each}} for each in csi]
 
+    def get(self, *_: object) -> Any:
+        raise NotFound(404, "NotFound", "no such claim")
+
     def list(self, what: object) -> Any:
         return self if isinstance(what, str) else self.items
 
@@ -120,6 +123,15 @@ def test_a_set_begins_anew_once_all_disks_on_record_are_gone() -> None:
         assert (prepared(ctx)[2] == "") is begins  # an empty disk may become an empty database now
         another = agent._why_not_begin(replace(ctx, instance="db:2"))
         assert (another is not None and "db:1 is promoted first" in another.reason) is begins
+
+
+@pytest.mark.parametrize("left", [{"disks": {"2": "kubernetes.io/csi/csi.test^a"}}, {"anew": True}])
+def test_a_smaller_set_of_the_same_name_does_not_wait_for_a_master_that_it_has_not(left: dict[str, Any]) -> None:
+    shared, disks = MemoryRecord({"master": 2, "term": 3} | left), Disks("c", "d")
+    ctx = replace(context(Record(), Peer("db:0", 0)), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
+    agent = ReplicatedMariaDbAgent()
+    assert agent._why_not_begin(replace(ctx, instance="db:0")) is None
+    assert agent._why_not_begin(ctx) is not None
 
 
 class Disk:
@@ -153,6 +165,15 @@ def test_a_set_that_was_renamed_goes_on_from_what_is_on_record_of_it() -> None:
     assert shared.read() == {}
     assert agent._why_not_begin(replace(ctx, cache=Disk())) is None  # type: ignore[arg-type]
     assert (shared.read(), list(shared.others())) == (before, ["web"])
+
+
+def test_so_does_one_that_got_the_name_of_a_set_whose_disks_are_gone() -> None:
+    live = {"master": 2, "term": 3, "disks": {"1": "kubernetes.io/csi/csi.test^b"}}
+    gone = {"master": 0, "term": 9, "disks": {"0": "kubernetes.io/csi/csi.test^a"}}
+    shared = MemoryRecord(gone, beside={"new": live})
+    ctx = replace(context(Record()), record=shared, kube=Disks("b"), cache=Disk())  # type: ignore[arg-type]
+    assert ReplicatedMariaDbAgent()._why_not_begin(ctx) is None
+    assert shared.read() == live
 
 
 def test_a_set_with_new_disks_begins_by_itself() -> None:
