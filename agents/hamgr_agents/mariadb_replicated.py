@@ -215,14 +215,15 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return self._why_not_begin(ctx) or super().may_start(ctx)
 
     def _why_not_begin(self, ctx: ActionContext) -> ActionResult | None:
-        record = before = from_json(ctx.record.read())
+        found = ctx.record.read()
+        record = before = from_json(found)
         is_void = _has_lost_all_disks(ctx, record)  # what is on record speaks of data that are nowhere
         if (record.master is None or record.anew or is_void) and (former := self._former(ctx)):
             ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: former}
             if any(not has_ended(pod) for pod in access(ctx).cache.list(POD, labels=ours)):
                 told = f"its data are those of {former}, of which something still runs"
                 return waiting(told)
-            ctx.record.take_over(former)
+            ctx.record.take_over(former, found)
             record = before = from_json(ctx.record.read())
             is_void = _has_lost_all_disks(ctx, record)
         numbers = {peer.number for peer in ctx.peers}

@@ -649,8 +649,9 @@ class PodAgent(Agent):
                 return _left_to_kubelet(ctx, f"pod {name} was {_UNCONFIRMED}: {held}")
             return ActionResult(Ocf.OK)
 
-        self._patience.forget(ctx)
-        return settle(ctx, step, self._pod_watch(ctx))
+        result = settle(ctx, step, self._pod_watch(ctx))
+        self._patience.forget(ctx)  # not before: a stop that the API server refuses begins anew
+        return result
 
     def grace_s(self, ctx: ActionContext, pod: Obj) -> int:
         """For how long the pod may take to end by itself: what it asks for, or less where waiting would be in vain.

@@ -469,7 +469,7 @@ class VolumeAgent(Agent):
             pause_s = _ASK_DRIVER_S if ctx.left_s() > 2 * _ASK_DRIVER_S else _ASK_NODE_S  # a former disk is not watched
             return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", pause_s)
         if users := _users_on(ctx, ctx.node):
-            return self._step_towards_end(ctx, users)
+            return self._step_towards_end(ctx, volume, users)
         if here is None and attach_required(kube, volume.driver):
             return ""
         node = _node(ctx) if here is not None else None  # before the judgment that it is to date
@@ -482,21 +482,18 @@ class VolumeAgent(Agent):
         delete_attachment(kube, here.name, here.uid, here.revision)
         return "the driver has not confirmed the detachment"
 
-    def _step_towards_end(self, ctx: ActionContext, users: list[Obj]) -> Due | str:
+    def _step_towards_end(self, ctx: ActionContext, volume: Volume, users: list[Obj]) -> Due | str:
         """Whoever runs on record was stopped before the disk is, or is not ours to stop. A parked pod that came alive
         as soon as the disk was there is on no record yet, and nobody else would end it before our time is over.
-
-        A foreign pod, such as a backup, is no reason to fence a node that works. Nor is one of ours that is still
-        within its grace period: to a probe it counts as stopped.
         """
         pod = min(users, key=lambda each: is_foreign(each, ctx.cluster))
-        if is_foreign(pod, ctx.cluster) and not no_kubelet(ctx):
-            return Due(f"pod {name_of(pod)}, which is not hamgr's, still uses it", _ASK_USER_S, outside=True)
         if _was_parked(ctx, pod) and not is_terminating(pod):
             delete_gracefully(access(ctx).kube, pod)
             return f"pod {name_of(pod)}, which Kubernetes has started by itself, has to go first"
-        is_ending = is_in_grace(pod, datetime.now(UTC)) and not no_kubelet(ctx)
-        return Due(f"pod {name_of(pod)} still uses it", _ASK_NODE_S, outside=is_ending)
+        is_ours = not is_foreign(pod, ctx.cluster)
+        why = f"pod {name_of(pod)}{'' if is_ours else ', which is not of this cluster,'} still uses it"
+        outside = all(_is_no_fault(ctx, volume, each) for each in users)
+        return Due(why, _ASK_NODE_S if is_ours else _ASK_USER_S, outside=outside)
 
     def _why_no_end(self, ctx: ActionContext, volume: Volume) -> str:
         """Why it is no use to wait for the end of a parked pod that has got the disk: the stop fails then, and its node
@@ -515,6 +512,18 @@ def _users_on(ctx: ActionContext, node: str) -> list[Obj]:
     """The pods of a node that use the claim, as the API server has them now."""
     namespace = ctx.text("namespace")
     return users_of_claim(on_node(access(ctx).kube, node, namespace), namespace, ctx.text("claim"))
+
+
+def _is_no_fault(ctx: ActionContext, volume: Volume, user: Obj) -> bool:
+    """Whether a pod that keeps the disk is no reason to fence its node, where that works: one that is within its grace
+    period (to a probe it counts as stopped), or a foreign one, such as a backup. Not so in a set, whose promotions wait
+    for the stops of all instances."""
+    disk = ctx.host(ctx.node).disks.get(volume.pv)
+    if no_kubelet(ctx) or (disk is not None and disk.read_only):
+        return False
+    if is_terminating(user):
+        return is_in_grace(user, datetime.now(UTC))
+    return is_foreign(user, ctx.cluster) and ctx.number is None
 
 
 def _was_parked(ctx: ActionContext, pod: Obj) -> bool:

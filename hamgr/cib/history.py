@@ -186,6 +186,20 @@ def forget_operation(state: NodeState, resource: str, operation: str, interval_m
     )
 
 
+def taken_back(state: NodeState, before: ResourceHistory) -> NodeState:
+    """A node's state in which an operation under way on that resource has never begun, but has ended its monitors.
+    before: the resource's history until then."""
+
+    def as_before(entry: ResourceHistory) -> ResourceHistory:
+        if not _is_under_way(entry):
+            return entry
+        replaced = (f"{entry.id}_last_0", _renewal(entry.id))
+        ops = (*(op for op in entry.ops if op.id not in replaced), *(op for op in before.ops if op.id in replaced))
+        return _without_recurring(replace(entry, ops=ops))
+
+    return _map_history(state, before.id, as_before)
+
+
 def forget_resource(state: NodeState, resource: str) -> NodeState:
     """A node's state after a resource's history was deleted (lrm_delete): as if it had never been there."""
     return replace(state, resources=tuple(h for h in state.resources if h.id != resource))

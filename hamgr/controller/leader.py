@@ -242,8 +242,6 @@ class Leader:
             self._awaited.leave_off(ended.keys, _LEFT)
         if self._transitions.run is None and self._scheduling.is_due() and (run := self._schedule()) is not None:
             effects += self._go_on(run)
-        if self._transitions.idle and not self.fences.running:
-            self.waiting.forget_unwanted()
         return Ready(self._cluster_state.unwritten, tuple(effects))
 
     def _perform(self, effect: Effect) -> None:
@@ -320,8 +318,6 @@ class Leader:
         return {base_of(action.resource) for action in self._transitions.unfinished}
 
     def _schedule(self) -> TransitionRun | None:
-        self._in_flight.end_unrecorded_monitors(map(self._cluster_state.state, self._cluster_state.memberships))
-        self.waiting.reconsider()
         try:
             run = self._scheduling.ask()
         except (NotYet, SchedulerFailed):

@@ -2,8 +2,9 @@
 
 As Pacemaker's executor does: actions of one instance on one node run one after another; a recurring monitor runs at
 once, then an interval after each run, and is reported when its outcome differs from what was reported last; a stop,
-promotion, demotion or migration ends the monitors of that instance first. Unlike there, a monitor also runs when
-`Executor.poke` says that a watch has seen something, and never holds up the action that follows it.
+promotion, demotion or migration ends the monitors of that instance first. Unlike there, so does a probe: it follows a
+cleanup, after which nobody knows of them. A monitor also runs when `Executor.poke` says that a watch has seen
+something, and never holds up the action that follows it.
 
 A Python thread cannot be killed. An action that outlives its timeout is reported as timed out, told to stop through
 `ActionContext.cancelled`, and no longer counted; whatever it returns later is dropped.
@@ -60,7 +61,7 @@ _LOOK_AGAIN_S = 1.0
 _LONGEST_WAIT_S = 60.0
 _API_NEW_S = 60.0
 _MOST_BREAKS = 2
-_MAY_BE_PUT_OFF = frozenset({"start", "stop", "monitor"})  # safe to repeat, and a probe tells how far they have come
+_MAY_BE_PUT_OFF = frozenset({"start", "stop", "monitor"})  # they are safe to repeat
 _HELD_S = 5.0  # an action that was held up for less has had its time
 
 log = structlog.get_logger(__name__)
@@ -180,7 +181,7 @@ class Executor:
         The same action asked for again while it waits or runs is not run twice: both get its result.
         """
         with self._wakeup:
-            if op.task in ENDS_MONITORS:
+            if op.task in ENDS_MONITORS or op.task == "monitor":
                 self._end_monitors(op.lane)
             lane = self._lanes.setdefault(op.lane, deque())
             for run in lane:
@@ -255,6 +256,11 @@ class Executor:
         """The recurring operations there are."""
         with self._wakeup:
             return tuple(recurring.op for recurring in self._recurring.values())
+
+    def is_recurring(self, op: Op) -> bool:
+        """Whether that recurring operation goes on."""
+        with self._wakeup:
+            return op.identity in self._recurring
 
     def busy(self) -> tuple[Op, ...]:
         """The actions, monitors apart, that run or wait."""
@@ -366,7 +372,7 @@ class Executor:
     def _dispatch(self, now: float) -> list[_Run]:
         """What counts as running from now on, and needs a thread."""
         begun = []
-        while self._ready and self._free > 0 and self._may_act() and self._may_begin():
+        while self._ready and self._has_room() and self._may_act() and self._may_begin():
             run = self._ready.popleft()
             if run.over:
                 continue
@@ -376,6 +382,10 @@ class Executor:
             self._running.add(run)
             begun.append(run)
         return begun
+
+    def _has_room(self) -> bool:
+        """What is held up takes no worker's place: one namespace without rights must not delay all others."""
+        return self._free > 0 or self._free + sum(bool(run.holdups.why) for run in self._running if not run.over) > 0
 
     def _start_thread(self, run: _Run) -> bool:
         name = f"{run.op.name}-{run.op.task}-{run.op.node}"
@@ -399,7 +409,7 @@ class Executor:
 
     def _until_next(self, now: float) -> float:
         due = [run.deadline for run in self._running if not run.over]
-        if self._ready and self._free > 0:
+        if self._ready and self._has_room():
             due.append(now + _RETRY_S)
         due += [r.next_at for r in self._recurring.values() if r.run is None and not self._lanes.get(r.op.lane)]
         return max(min(due, default=now + _LONGEST_WAIT_S) - now, 0.0)
@@ -546,6 +556,8 @@ class Executor:
 
         def held_up(why: str) -> None:
             with self._wakeup:
+                if why and not run.holdups.why:
+                    self._wakeup.notify_all()
                 run.holdups.note(why, self._clock())
 
         in_set = number_of(op.name) is not None

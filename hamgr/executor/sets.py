@@ -101,8 +101,8 @@ class SharedRecord(Protocol):
     def others(self) -> Mapping[str, Mapping[str, Any]]:
         """The records of all other resources, by name; also of those that are no more."""
 
-    def take_over(self, name: str) -> None:
-        """Have on record what that resource had, which has nothing then; nothing happens when something is there."""
+    def take_over(self, name: str, in_place_of: Mapping[str, Any]) -> None:
+        """Have on record what that resource had, which has nothing then; not when something else is here by now."""
 
 
 class NoRecord:
@@ -125,9 +125,9 @@ class NoRecord:
         """None."""
         return {}
 
-    def take_over(self, name: str) -> None:
+    def take_over(self, name: str, in_place_of: Mapping[str, Any]) -> None:
         """Raises RuntimeError."""
-        self.write({"of": name})
+        self.write({"of": name, **in_place_of})
 
 
 def promotion_score(instance: str, score: int | str | None) -> dict[str, str | None]:

@@ -55,13 +55,12 @@ class StoredRecord:
         found = self._store.read(folder).values
         return {key.removeprefix(folder): v for key, v in found.items() if key != self._key and isinstance(v, dict)}
 
-    def take_over(self, name: str) -> None:
+    def take_over(self, name: str, in_place_of: Mapping[str, Any]) -> None:
         """Have here what is there under the key of that name, which goes. Nothing happens when another action was
-        faster. Raises Deposed, StoreUnavailable."""
+        faster, so that something else is here by now. Raises Deposed, StoreUnavailable."""
         key = self._folder() + name
-        self.read()
-        entry = self._store.get(key)
-        if entry is None:
+        here, entry = self.read(), self._store.get(key)
+        if entry is None or here != in_place_of:
             return
         compares = {self._key: self._revision or 0, key: entry.mod_revision}
         with suppress(CompareFailed):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import cache as once
 from functools import partial
 
 import structlog
@@ -20,7 +21,6 @@ from hamgr.controller.disks.workloads import Source, Workloads
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.transition.last_start import is_redefined
 from hamgr.controller.tree import primitives
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
@@ -41,6 +41,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
+from hamgr.scheduler import schedule
 
 _LOOK_EVERY_S = 3.0
 _SHARE = 0.005  # of the loop's time at most, while it has a transition to see to
@@ -175,20 +176,24 @@ class DiskCare:
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
-        staying = partial(self._staying_on, cib)
-        bars = find_bars(cib, nodes, volumes, self._workloads.known(), staying, self._cluster.agents)
+        active = once(partial(running_on, cib, now=int(self._parts.now())))
+        stopped = once(partial(self._stopped, cib))
+
+        def stays(resource: str, node: str) -> bool:
+            return resource in active(node) and (resource, node) not in stopped()
+
+        bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
         if bars != self._cluster_state.bars:
             self._cluster_state.set_bars(bars)
             self._transitions.reschedule(
                 "what nodes can have has changed (labels, node affinity of templates or volumes)"
             )
 
-    def _staying_on(self, cib: Cib, node: str) -> set[str]:
-        """What runs there and is not about to be restarted by another definition. Of a set all: its instances get that
-        one after the other, and a bar would move them at once."""
-        entries = (entry for entry in self._cluster_state.state(node).resources if number_of(entry.id) is None)
-        redefined = {entry.id for entry in entries if is_redefined(self._cluster.configured, entry)}
-        return set(running_on(cib, node, int(self._parts.now()))) - redefined
+    def _stopped(self, cib: Cib) -> set[tuple[str, str]]:
+        """What the scheduler stops anyway, for a new definition say, and where. Not the instances of a set: they get
+        that one after the other, and a bar would move them at once."""
+        stops = (action for action in schedule(cib, self._cluster.time()).actions if action.task == "stop")
+        return {(action.entry, action.node) for action in stops if number_of(action.entry) is None}
 
     def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
         """Whether anything was ordered: it may fail, and has to be ordered again then."""

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
-from functools import cache
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from hamgr.cib.instances import number_of
@@ -74,22 +73,21 @@ def find_bars(
     nodes: Mapping[str, Obj],
     volumes: Mapping[tuple[str, str], Obj],
     workloads: Mapping[Source, Obj],
-    running_on: Callable[[str], Collection[str]],
+    stays: Callable[[str, str], bool],
     agents: Agents,
 ) -> Bars:
-    """Which resource cannot be on which node, and why; one that runs there can.
+    """Which resource cannot be on which node, and why; one that runs there, and goes on, can.
 
-    nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. running_on: the resources
-    on a node; asked only where something speaks against one.
+    nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. stays: whether a resource
+    does so on a node; asked only where something speaks against that.
     """
     found: dict[str, dict[str, str]] = {}
-    running_on = cache(running_on)
     for primitive in primitives(cib):
         spec = pod_spec(primitive, workloads)
         disks = [volumes[claim] for claim in claims_used(primitive, workloads, agents) if claim in volumes]
         for name, node in nodes.items():
             barriers = (why_not_for_volume(disk, node) for disk in disks)
             why = why_not_for_pod(spec, node) or next(filter(None, barriers), "")
-            if why and primitive.id not in running_on(name):
+            if why and not stays(primitive.id, name):
                 found.setdefault(primitive.id, {})[name] = why
     return found

@@ -77,6 +77,8 @@ class OperationResults:
         if result.exec_status is ExecStatus.NOT_CONNECTED and run is not None and action is not None:
             self._put_off(run, action, result)
             return
+        if action is None and not self._executor.is_recurring(result.op):
+            return  # the last word of a monitor that was ended: on record, it would count as one that goes on
         if action is not None and found(action, int(result.rc)):
             result = self._whose(action, result)
         executed = self._actions.executed(run, action, result)
@@ -168,9 +170,14 @@ class OperationResults:
         return replace(result, rc=Ocf.NOT_RUNNING, reason=f"what is there is {other}")
 
     def _put_off(self, run: TransitionRun, action: GraphAction, result: OpResult) -> None:
-        """An action that was held up until its time was over. How far it has come is not known, as with one of an
-        earlier leader: a probe tells, and the scheduler orders it again if it is still wanted then."""
+        """An action that was held up until its time was over: the scheduler orders it again if it is still wanted.
+
+        How far a start has come a probe tells, as with one of an earlier leader. What was to be stopped counts as
+        running: only a stop proves its end.
+        """
         op = result.op
+        if op.task == "stop":
+            self._actions.take_back_stop(action)
         if action.id in run.graph.in_flight:
             run.graph.fail(action.id)
         text = f"{op.task} of {op.name} on {op.node} is put off: {result.reason}"

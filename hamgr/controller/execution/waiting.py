@@ -4,13 +4,11 @@ A start whose agent says so (`ActionResult.waiting`) has begun nothing. Its reso
 agent's action ``may-start`` finds that what was missing is there. It is asked when a watch has seen a claim, a volume
 or a Service change, and every two seconds: to watch Secrets would take the right to read them all. A start that waits
 though ``may-start`` has found nothing is tried again after a pause that doubles up to half a minute.
-
-After an operator's order each start is tried anew, which shows whether it is still wanted.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from hamgr.controller.placement.node_constraints import WAITS, NodeRule
@@ -31,8 +29,7 @@ _TIMEOUT_MS = 10_000
 class _Wait:
     op: Op
     why: str
-    since: float  # monotonic seconds, as are the next two
-    decided_at: float  # when its start was ordered last
+    since: float  # monotonic seconds, as is the next
     due: float
     pause_s: float
     is_missing: bool  # by its agent's last word, and nobody is asking it just now
@@ -46,7 +43,10 @@ class Waiting:
         self._executor = executor
         self._clock = clock
         self._waits: dict[str, _Wait] = {}
+        self._forgotten: dict[tuple[str, str], float] = {}  # resource and what it has waited for: since when
         self._forgotten_at = self._ordered_at = float("-inf")
+        self.is_in_doubt = False
+        """Whether something was ordered since it was seen that all of them are wanted."""
 
     def begin(self, op: Op, why: str, decided_at: float) -> bool:
         """A start has said that it waits; False: it has said the same before, or what it waits for is history.
@@ -58,8 +58,8 @@ class Waiting:
             return False
         known = self._waits.get(op.name)
         pause_s = _ASK_S if known is None else min(known.pause_s * 2, _LONGEST_S)
-        since, due = decided_at if known is None else known.since, self._clock() + pause_s
-        self._waits[op.name] = _Wait(op, why, since, decided_at, due, pause_s, is_missing=known is None)
+        since = self._forgotten.pop((op.name, why), decided_at) if known is None else known.since
+        self._waits[op.name] = _Wait(op, why, since, self._clock() + pause_s, pause_s, is_missing=known is None)
         return known is None or known.why != why
 
     def end(self, resource: str) -> None:
@@ -68,25 +68,23 @@ class Waiting:
 
     def forget(self) -> None:
         """Everything may be tried again at once: the configuration is another one, or an operator has asked for it."""
+        self._forgotten = {(name, wait.why): wait.since for name, wait in self._waits.items()}
         self._waits.clear()
-        self._forgotten_at = self._clock()
+        self._forgotten_at = self._ordered_at = self._clock()
 
     def note_order(self) -> None:
         """An operator has ordered something."""
-        self._ordered_at = self._clock()
+        self._ordered_at, self.is_in_doubt = self._clock(), bool(self._waits)
 
-    def reconsider(self) -> None:
-        """The scheduler is about to be asked: let it order again what it has ordered before an operator did."""
-        for wait in self._waits.values():
-            wait.lifted = wait.lifted or wait.decided_at < self._ordered_at
-
-    def forget_unwanted(self) -> None:
-        """Nothing is left to do: what might have been started, and was not, does not wait any more."""
-        self._waits = {name: wait for name, wait in self._waits.items() if not wait.lifted}
+    def keep(self, wanted: Collection[str]) -> None:
+        """Only those wait that would be started if they did not."""
+        self._waits = {name: wait for name, wait in self._waits.items() if name in wanted}
+        self.is_in_doubt = False
 
     def news(self) -> list[str]:
         """What has begun to wait since the last order, in a phrase each: so long, that order is not carried out."""
-        return [f"{name} waits: {wait.why}" for name, wait in self._waits.items() if wait.since >= self._ordered_at]
+        new = (wait for wait in self._waits.values() if wait.since >= self._ordered_at and not wait.lifted)
+        return [f"{wait.op.name} waits: {wait.why}" for wait in new]
 
     def wake(self) -> None:
         """An object of an `AWAITED` kind has changed: it may be the one that was missing."""

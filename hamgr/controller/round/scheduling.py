@@ -143,6 +143,7 @@ class Scheduling:
 
     def _last_answer(self) -> tuple[Transition, Limits]:
         """An answer may lead to a change of the records, and so to another one. Raises NotYet."""
+        self._start_rules.end_unwanted_waits()
         self._standby_preference.draw_the_failed()
         transition, limits = self._answer()
         if self._standby_preference.prefer_standbys(transition):

@@ -11,12 +11,15 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import (
+    WAITS,
     fence_rules,
     kubelet_rules,
+    located,
     node_rules,
     tolerations_of,
     while_another_can,
 )
+from hamgr.scheduler import schedule
 
 
 class StartRules:
@@ -32,6 +35,7 @@ class StartRules:
         self._transitions = parts.transitions
         self._observations = parts.observations
         self._now = parts.now
+        self._answers = parts.answers
         self._waiting = waiting
         self._disks = disks
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
@@ -62,6 +66,13 @@ class StartRules:
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
         rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
         self._cluster_state.set_rules(while_another_can(cib, rules, int(self._now())))
+
+    def end_unwanted_waits(self) -> None:
+        """After an order: what would not be started anyway waits for nothing. Raises NotYet."""
+        if self._waiting.is_in_doubt:
+            others = [rule for rule in self._cluster_state.rules if rule.code != WAITS]
+            transition = self._answers.of(schedule, located(self._cluster.cib(ruled=False), others))
+            self._waiting.keep({action.resource for action in transition.actions if action.task == "start"})
 
     def _without_kubelet(self) -> set[str]:
         return {node for node in self._cluster.nodes if self._is_up(node) and self._observations.host(node).kubelet}

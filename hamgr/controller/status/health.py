@@ -175,7 +175,8 @@ def _is_in_cluster(target: str, doc: StatusDoc) -> bool:
     if _node_of(target):
         return any(node.name == target for node in doc.nodes)
     name = target.partition("/")[2]
-    return any(pod_name(leaf.id, node.name) == name for leaf in doc.leaves() for node in doc.nodes)
+    instances = {each for leaf in doc.leaves() for each in (leaf.id, base_of(leaf.id))}
+    return any(pod_name(instance, node.name) == name for instance in instances for node in doc.nodes)
 
 
 def _node_of(target: str) -> str:

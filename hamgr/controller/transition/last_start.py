@@ -104,19 +104,6 @@ def is_findable(configured: Configured, entry: ResourceHistory, agents: Agents) 
     return now == (entry.started.agent, dict(entry.started.params))
 
 
-def is_redefined(configured: Configured, entry: ResourceHistory) -> bool:
-    """Whether the instance was started with parameters of which one has changed that no reload takes.
-
-    Parameters that depend on rules or a resource template are taken for unchanged.
-    """
-    primitive, started = configured.primitives.get(entry.id), entry.started
-    if primitive is None or started is None or primitive.template or any(one.rule for one in primitive.params):
-        return False
-    if started.force_restart is None:
-        return started.digest not in ("", digest(values_of(primitive)))
-    return started.restart_digest != restart_digest(values_of(primitive), started.force_restart)
-
-
 def completed(configured: Configured, state: NodeState, agents: Agents) -> NodeState:
     """A node's state, in which what runs, and whose start was recorded without its parameters (by an earlier version),
     has those of the configuration, if they are the ones that it was started with."""

@@ -18,7 +18,7 @@ from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
-from hamgr.kube.host import HostView
+from hamgr.kube.host import DiskView, HostView
 from hamgr.kube.objects import (
     CSI_DRIVER,
     NODE,
@@ -291,11 +291,18 @@ def test_a_disk_that_does_not_attach_is_explained(world: ScriptedCluster, contex
 
 
 @pytest.mark.parametrize(
-    ("clusters", "kubelet", "is_held_up"),
-    [(["other"], "", True), (["other"], "it hangs", False), (["test"], "", False), (["other", "test"], "", False)],
+    ("clusters", "host", "instance", "is_held_up"),
+    [
+        (["other"], HostView(), "disk", True),
+        (["other"], HostView("it hangs"), "disk", False),
+        (["other"], HostView(disks={"pv-data": DiskView(2, 1, read_only=True)}), "disk", False),
+        (["other"], HostView(), "disk:1", False),
+        (["test"], HostView(), "disk", False),
+        (["other", "test"], HostView(), "disk", False),
+    ],
 )
 def test_stop_refuses_while_a_pod_uses_the_disk_and_blames_no_node_for_a_foreign_one(
-    world: ScriptedCluster, context: Context, clusters: list[str], kubelet: str, is_held_up: bool
+    world: ScriptedCluster, context: Context, clusters: list[str], host: HostView, instance: str, is_held_up: bool
 ) -> None:
     volume = world.add_volume("data")
     for cluster in clusters:
@@ -306,18 +313,19 @@ def test_stop_refuses_while_a_pod_uses_the_disk_and_blames_no_node_for_a_foreign
     said: list[str] = []
     ctx = context("disk", "n1", timeout_s=1, claim="data")
     with pytest.raises(ActionTimeout, match=f"pod busy-{clusters[-1]}.* still uses it"):
-        AGENT.perform("stop", replace(ctx, held_up=said.append, host=lambda _: HostView(kubelet)))
+        AGENT.perform("stop", replace(ctx, held_up=said.append, host=lambda _: host, instance=instance))
     assert {bool(why) for why in said} == {is_held_up}
     assert where(world.kube, volume) == [("n1", True)]
 
 
+@pytest.mark.parametrize("cluster", ["test", "other"])
 def test_the_grace_period_of_a_pod_does_not_count_against_the_stop_of_its_disk(
-    world: ScriptedCluster, context: Context
+    world: ScriptedCluster, context: Context, cluster: str
 ) -> None:
     """As when a leader has taken over in the middle of a long shutdown."""
     volume = world.add_volume("data")
     pod = user_pod("db-n1", "n1")
-    pod["metadata"]["labels"] = {"hamgr.io/cluster": "test"}
+    pod["metadata"]["labels"] = {"hamgr.io/cluster": cluster}
     uid = world.kube.post(POD.collection("default"), pod)["metadata"]["uid"]
     wait_until(lambda: where(world.kube, volume) == [("n1", True)])
     world.script.stubborn.add("db-n1")
@@ -325,7 +333,7 @@ def test_the_grace_period_of_a_pod_does_not_count_against_the_stop_of_its_disk(
     def is_held_up(grace_s: int) -> bool:
         said: list[str] = []
         world.kube.delete(POD.path("db-n1", "default"), uid=uid, grace=grace_s)
-        with pytest.raises(ActionTimeout, match="pod db-n1 still uses it"):
+        with pytest.raises(ActionTimeout, match=r"pod db-n1.* still uses it"):
             AGENT.perform("stop", replace(context("disk", "n1", timeout_s=1, claim="data"), held_up=said.append))
         return bool(said[-1])
 

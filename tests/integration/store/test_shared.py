@@ -68,7 +68,9 @@ def test_what_was_renamed_takes_its_record_along(store: Store) -> None:
     StoredRecord(store, leadership, KEY).write({"master": 1})
     renamed, late = StoredRecord(store, leadership, "state/sets/db"), StoredRecord(store, leadership, "state/sets/db")
     assert renamed.others() == {"mariadb": {"master": 1}}
-    renamed.take_over("mariadb")
+    renamed.take_over("mariadb", {"anew": True})  # that has changed since it was read
+    assert renamed.read() == {}
+    renamed.take_over("mariadb", {})
     assert (renamed.read(), renamed.others()) == ({"master": 1}, {})
-    late.take_over("mariadb")  # another instance was faster
+    late.take_over("mariadb", {})  # another instance was faster
     assert late.read() == {"master": 1}

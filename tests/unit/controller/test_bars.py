@@ -32,7 +32,12 @@ def zoned(name: str, zone: str) -> dict[str, Any]:
 def bars(resources: str, **given: Any) -> dict[str, dict[str, str]]:
     volumes, workloads = given.get("volumes", {}), given.get("workloads", {})
     found = find_bars(
-        cib(resources), ZONES, volumes, workloads, lambda node: given.get("active", {}).get(node, ()), SPECS
+        cib(resources),
+        ZONES,
+        volumes,
+        workloads,
+        lambda name, node: name in given.get("active", {}).get(node, ()),
+        SPECS,
     )
     return {resource: dict(nodes) for resource, nodes in found.items()}
 

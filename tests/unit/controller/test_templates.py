@@ -57,7 +57,7 @@ def test_beside_whatever_is_not_refused_the_others_are_started_and_fail_over() -
         except ConfigError:
             continue
         taken += 1
-        find_bars(world.cluster.cib(), {"n1": NODE}, {}, {}, lambda _node: (), world.cluster.agents)
+        find_bars(world.cluster.cib(), {"n1": NODE}, {}, {}, lambda *_: False, world.cluster.agents)
         world.lose(node)
         world.settle()
         assert world.where("db") not in ([], [node]), text

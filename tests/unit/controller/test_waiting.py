@@ -168,9 +168,24 @@ def test_an_order_is_not_kept_waiting_by_a_start_that_has_waited_before_it() -> 
     world = waiting()
     assert order(world, "rest")["waiting"] == f"db waits: {WHY}"
     order(world, "standby", node=next(node for node in NODES if node not in world.where("disk")), on=True)
+    world.advance()
+    assert world.ops("start", "db") == [], "a start in vain may have others stopped"
+    world.until(lambda: world.transitions.idle)
+    assert order(world, "rest") == {"doing": "", "waiting": ""}
+    order(world, "cleanup")
     world.until(lambda: world.ops("start", "db") != [])
     waits(world, world.ops("start", "db")[0])
     world.until(lambda: world.transitions.idle)
     assert order(world, "rest") == {"doing": "", "waiting": ""}
     assert [rule.why for rule in world.cluster_state.rules] == [WHY]
-    assert len([code for code, _ in world.told if code == "waiting"]) == 1
+
+
+def test_the_last_word_of_a_monitor_that_a_cleanup_has_ended_does_not_stand_for_a_new_one() -> None:
+    world, node = World.serving()
+    (old,) = (op for op in world.executor.recurring() if op.name == "db")
+    order(world, "cleanup", resource="db", everything=True)
+    world.advance()
+    world.report(old, 0)
+    world.settle()
+    (new,) = (op for op in world.executor.recurring() if op.name == "db")
+    assert (new.node, new.key != old.key) == (node, True)

@@ -283,6 +283,25 @@ def test_what_the_api_server_refuses_is_tried_again_and_has_not_failed(
     assert bench.executor.held_up() == []
 
 
+def test_what_is_held_up_takes_no_workers_place() -> None:
+    bench = Bench(workers=2)
+    gate = bench.gate()
+
+    def stop(ctx: ActionContext) -> ActionResult:
+        ctx.held_up("a backup uses the disk")
+        return stuck(gate)(ctx)
+
+    try:
+        bench.agent.behaviors["stop"] = stop
+        for number in range(4):
+            bench.executor.run(op("stop", f"held{number}"))
+        bench.executor.run(op("start", "other"))
+        assert bench.result().op.resource == "other"
+    finally:
+        gate.set()
+        bench.executor.close(5)
+
+
 def test_a_monitor_that_may_not_look_finds_no_failure(bench: Bench) -> None:
     def refuse(_: ActionContext) -> ActionResult:
         raise Forbidden(403, "Forbidden", "pods is forbidden")
