@@ -12,15 +12,18 @@ from __future__ import annotations
 
 import base64
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.metadata import Capabilities, Metadata, Parameter
+from hamgr.executor.sets import UNSAFE
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of
 from hamgr.kube.pods import address_of, grace_of
+from hamgr_agents.durability import SETTINGS, risks
 from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
@@ -79,6 +82,14 @@ _READY_BY = Parameter(
     choices=("probe", "sql"),
     reloadable=True,
 )
+_CHECK_DURABILITY = Parameter(
+    "check_durability",
+    "Warn when a failover would lose acknowledged writes: by innodb_flush_log_at_trx_commit 0 or 2, by a binary log "
+    "without sync_binlog, or by a data directory that is on no claim.",
+    type="boolean",
+    default="true",
+    reloadable=True,
+)
 
 _LOST = 2013  # the client's own: no answer to a statement
 _TOO_MANY_CONNECTIONS = 1040
@@ -112,7 +123,7 @@ class MariaDbAgent(PodAgent):
             "The password is read from the Secret that the template names for MARIADB_ROOT_PASSWORD or "
             "MYSQL_ROOT_PASSWORD, unless secret and secret_key name another."
         ),
-        parameters=(*PARAMETERS, *SQL_PARAMETERS, _READY_BY),
+        parameters=(*PARAMETERS, *SQL_PARAMETERS, _READY_BY, _CHECK_DURABILITY),
         actions=ACTIONS,
         exactly_one_of=(("template", "template_from", "image"),),
         capabilities=Capabilities(replaces=("mysql", "mariadb")),
@@ -131,6 +142,7 @@ class MariaDbAgent(PodAgent):
         try:
             with Session(login) as session:
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
+                attributes = self.attributes(ctx, session, pod) if ctx.interval_ms else {}
         except (pymysql.MySQLError, OSError) as error:
             code, said = _code_and_text(error)
             if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
@@ -139,7 +151,12 @@ class MariaDbAgent(PodAgent):
             if code in _ALIVE:
                 return Answer(remark=f"{where} {_ALIVE[code]}: {said}", heard=True)
             return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))
-        return self._write(ctx, login, where) if writes else Answer(heard=True)
+        return replace(self._write(ctx, login, where) if writes else Answer(heard=True), attributes=attributes)
+
+    def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
+        """What a monitor has put on record of a server that answers: how it would lose acknowledged writes."""
+        found = risks(pod, *session.rows(SETTINGS)[0]) if ctx.flag("check_durability") else ()
+        return {f"{UNSAFE}{ctx.name}": "; ".join(found) or None}
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
         return ctx.text("ready_by") == "sql"

@@ -25,6 +25,7 @@ from hamgr.executor.sets import (
     SEED,
     STATE,
     STOPPED,
+    UNSAFE,
     UNWATCHED,
     WITNESS,
     WRITES,
@@ -49,6 +50,7 @@ from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgen
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
+from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms, said
 from hamgr_agents.replication.instance_pod import (
@@ -357,6 +359,10 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """An instance that is not promoted is read-only, and nothing is written there but what it receives."""
         return not int(session.one("SELECT @@read_only"))
 
+    def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
+        """None: hamgr gives the servers of a set their settings itself."""
+        return {}
+
     def serves(self, ctx: ActionContext) -> ActionResult:
         """Only the promoted instance takes writes."""
         return super().serves(ctx) if _role(ctx) == PROMOTED else ActionResult(Ocf.NOT_RUNNING, "it takes no writes")
@@ -420,7 +426,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             with Session(login) as session:
                 end_late_session(session, group.admit)
                 seen = look(session)
+                changed = drift.drifted(session) if ctx.interval_ms else {}
             self._unseen.pop(ctx.instance, None)
+            result = _set_back(ctx, group, changed, result) if ctx.interval_ms else result
             if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
                 with writing(login, group.admit, TURN_S) as session:
                     read_certificates(session)
@@ -444,6 +452,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 attributes = {**_attributes(ctx, _MASTER, state.told, "yes"), **_writes(ctx, writes)}
                 attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
+                attributes |= result.attributes
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes)
             state = tend_replica(group, self._since)
         except Unavailable:  # nothing can be said then
@@ -461,7 +470,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             attributes[f"{SEED}{ctx.instance}"] = state.told
         if saved:
             attributes[f"{SAVED}{ctx.instance}"] = saved
-        return replace(result, reason=state.told, attributes=attributes)
+        reason = result.reason if result.acted else state.told
+        return replace(result, reason=reason, attributes={**attributes, **result.attributes})
 
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
         """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
@@ -742,6 +752,21 @@ def _state(ctx: ActionContext, told: str) -> dict[str, str | None]:
 
 def _writes(ctx: ActionContext, why: str) -> dict[str, str | None]:
     return {f"{WRITES}{ctx.instance}": why or None}
+
+
+def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], result: ActionResult) -> ActionResult:
+    """A turn's result once the settings are again what they were at the start; where that fails the rest goes on."""
+    import pymysql
+
+    result = replace(result, attributes={f"{UNSAFE}{ctx.instance}": None})
+    if not changed:
+        return result
+    try:
+        drift.set_back(group, changed)
+    except (pymysql.MySQLError, OSError) as error:
+        why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
+        return replace(result, attributes={f"{UNSAFE}{ctx.instance}": why})
+    return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
 
 
 def _attributes(ctx: ActionContext, score: int | str | None, told: str, reads: str) -> Mapping[str, str | None]:

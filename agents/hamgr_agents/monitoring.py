@@ -8,7 +8,8 @@ for its back-off while a standby could serve, and a disk that takes no writes he
 from __future__ import annotations
 
 import threading
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
@@ -32,7 +33,7 @@ class Answer:
 
     degraded: it serves, and something has to be done about it that no recovery does. broken: it cannot serve here, and
     waiting helps nothing. hangs: nor will its processes end when they are told to. heard: it has said so itself, from
-    the pod's own address.
+    the pod's own address. attributes: for its node, as in `ActionResult`.
     """
 
     trouble: str = ""
@@ -41,6 +42,7 @@ class Answer:
     degraded: str = ""
     broken: str = ""
     hangs: bool = False
+    attributes: Mapping[str, str | None] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

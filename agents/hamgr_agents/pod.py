@@ -564,7 +564,7 @@ class PodAgent(Agent):
             why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
             return ActionResult(Ocf.ERR_GENERIC, why)
         answer = self.ask(ctx, pod) if judged.state in (PodState.READY, PodState.CUT_OFF) else Answer()
-        return self._patience.judge(ctx, pod, judged, answer)
+        return replace(self._patience.judge(ctx, pod, judged, answer), attributes=answer.attributes)
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""

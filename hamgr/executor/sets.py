@@ -23,6 +23,7 @@ __all__ = [
     "STATE",
     "STOPPED",
     "UNPROMOTED",
+    "UNSAFE",
     "UNWATCHED",
     "WITNESS",
     "WRITES",
@@ -47,7 +48,9 @@ value is an event."""
 ALONE = "alone-"
 """Prefix of an attribute of a promoted instance from which no other could take over at once. Should its node be
 lost, it is started elsewhere right away, and not only after another one has refused its promotion."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE)
+UNSAFE = "unsafe-"
+"""Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -279,7 +279,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
 def _why_not(seen: Seen) -> str:
     if seen.replication is not None and seen.replication.broken:
         return f"its replication is broken: {seen.replication.trouble}"
-    return seen.of_its_own()
+    return seen.why_no_copy()
 
 
 def check_successor(group: Group, number: int) -> None:

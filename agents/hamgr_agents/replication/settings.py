@@ -36,13 +36,25 @@ def at_start(account: str) -> str:
     return f"{_SETTINGS}\nSET SESSION sql_log_bin = 0;\nBEGIN NOT ATOMIC {loop} END;"
 
 
+DURABLE = (
+    *("sync-binlog", "innodb-flush-log-at-trx-commit", "sync-relay-log"),
+    *("rpl-semi-sync-master-wait-point", "rpl-semi-sync-master-timeout", "rpl-semi-sync-master-wait-no-slave"),
+)
+"""Of `server_settings` those on which an acknowledgement rests, and which `SET GLOBAL` can change."""
+
+
 def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
     """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
     Every start is read-only and follows nobody until hamgr says so. Names of files are given,
     since their defaults contain the host's name, and an instance's pod is called otherwise on each node.
     """
-    settings = {
+    return tuple(f"--{name}={value}" for name, value in server_settings(number, data, log, threads).items())
+
+
+def server_settings(number: int = 0, data: str = "", log: str = "", threads: int = 0) -> dict[str, int | str]:
+    """The same by their names."""
+    return {
         "server-id": number + 1,
         "read-only": 1,
         "skip-slave-start": 1,
@@ -72,4 +84,3 @@ def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads:
         "rpl-semi-sync-master-wait-no-slave": 1,
         "rpl-semi-sync-slave-kill-conn-timeout": 1,
     }
-    return tuple(f"--{name}={value}" for name, value in settings.items())

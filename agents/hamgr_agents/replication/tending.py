@@ -378,7 +378,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         return State(master_trouble or "follows nobody yet", "it follows nobody")
     if now.broken:
         return State(f"replication stopped: {now.trouble}", "its replication has stopped", broken=True)
-    if own := seen.of_its_own():
+    if own := seen.why_no_copy():
         return State(f"kept out: {own}", "it has diverged from the master", broken=True)
     receives = now.io == "Yes" and now.sql
     idle_s = since(f"{name} receives nothing", not receives)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,6 +14,7 @@ from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session
 HEARTBEAT_S = 0.25
 """How often a master that has nothing to send tells its replicas so."""
 _GLANCE_S = 0.1
+_FILTER = re.compile(r"Replicate_.*_(DB|Table|Ids)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +32,7 @@ class Replication:
     relay_file: str
     broken: bool  # whether applying has stopped on an error of its own
     by_gtid: bool  # else a rescue has begun: it applies a relay log, and `received` says nothing of that
+    filters: tuple[str, ...] = ()  # the variables by which it leaves something out of what it has acknowledged
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +65,10 @@ class Seen:
         """Whether what it applies waits for a replica of its own: somebody has said START SLAVE after its start."""
         return self.waits and self.replication is not None and self.replication.sql
 
-    def of_its_own(self) -> str:
-        """What one that follows has written itself, for people; empty: nothing."""
+    def why_no_copy(self) -> str:
+        """What one that follows has written itself, or leaves out, for people; empty: nothing."""
+        if self.replication is not None and self.replication.filters:
+            return f"it leaves rows out, by {' and '.join(self.replication.filters)}; `hamgr reseed` repairs it"
         return "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written}"
 
 
@@ -135,6 +140,7 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         relay_file=str(row["Relay_Log_File"] or ""),
         broken=bool(sql_code) and row["Slave_SQL_Running"] != "Yes",
         by_gtid=row["Using_Gtid"] != "No",
+        filters=tuple(name.lower() for name, value in row.items() if _FILTER.fullmatch(name) and value),
     )
 
 

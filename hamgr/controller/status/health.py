@@ -24,7 +24,7 @@ from hamgr.api.status import (
 from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
-from hamgr.executor.sets import READS, WRITES
+from hamgr.executor.sets import READS, UNSAFE, WRITES
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -140,6 +140,11 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
     if node.maintenance and not doc.maintenance:
         text = f"node {name} is in maintenance: nothing is started, stopped, monitored or fenced there"
         yield Finding("node-maintenance", f"{text}; end it with `hamgr maintenance off {name}`", node=name)
+    for attribute, why in node.attributes.items():
+        if attribute.startswith(UNSAFE):
+            instance = attribute.removeprefix(UNSAFE)
+            text = f"{instance} on {name} may lose acknowledged writes: {why}"
+            yield Finding("writes-unsafe", text, resource=instance, node=name)
     if node.standby_onfail:
         text = f"node {name} is in standby because an action with on-fail=standby has failed there"
         yield Finding("node-standby-onfail", f"{text}; mend the cause, then `hamgr cleanup --node {name}`", node=name)

@@ -203,6 +203,22 @@ def test_its_answer_may_end_a_start_before_its_probe_does(
     assert "does not answer" in agent.perform("monitor", ctx).reason
 
 
+def test_a_monitor_says_how_a_failover_would_lose_writes(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server, tmp_path: Path
+) -> None:
+    agent, ctx, _ = monitored(context, params)
+    ctx = replace(ctx, interval_ms=10_000)
+    server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 2")
+    result = agent.perform("monitor", ctx)
+    on_no_claim, unsynced = str(result.attributes["unsafe-db"]).split("; ")
+    assert f"{tmp_path}/data/ is on no claim" in on_no_claim
+    assert (result.rc, unsynced.startswith("innodb_flush_log_at_trx_commit is 2")) == (Ocf.OK, True)
+    server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1")
+    assert agent.perform("monitor", ctx).attributes == {"unsafe-db": on_no_claim}
+    accepted = replace(ctx, params={**ctx.params, "check_durability": "false"})
+    assert agent.perform("monitor", accepted).attributes == {"unsafe-db": None}
+
+
 def test_a_hung_server_has_the_grace_and_no_more(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:

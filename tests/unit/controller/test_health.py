@@ -151,6 +151,12 @@ def test_what_is_on_two_nodes_is_critical_but_for_a_migration() -> None:
     assert found(twice, Insight(under_way=frozenset({"db"}))) == []
 
 
+def test_what_may_lose_acknowledged_writes_is_a_warning() -> None:
+    document = replace(WELL, nodes=(replace(N1, attributes={"unsafe-db": "set sync_binlog to 1"}), N2))
+    (finding,) = found(document)
+    assert (finding.severity, finding.text) == (WARNING, "db on n1 may lose acknowledged writes: set sync_binlog to 1")
+
+
 def test_a_fence_that_has_failed_is_critical_only_while_something_waits_for_it() -> None:
     document = replace(WELL, fencing=(FenceStatus("f", "n2", "failed"),))
     assert [(f.code, f.severity, f.node) for f in found(document)] == [("fence-failed", WARNING, "n2")]

@@ -17,6 +17,8 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.pod import PodAgent
+from hamgr_agents.replication import drift
+from hamgr_agents.sql import Session
 from integration.agents.replication.test_prepare import donor, prepare, written
 
 from hamgr.executor.agent import ActionContext
@@ -75,6 +77,26 @@ def test_it_lets_commits_go_on_that_a_replica_has_and_never_acknowledged(made: R
         before = len(writer.acknowledged)
         made.databases[1].sql("SET GLOBAL rpl_semi_sync_slave_enabled = 1", *again)
         wait_until(lambda: made.tend(0) and len(writer.acknowledged) > before + 20, 10)
+
+
+def test_it_sets_back_what_an_acknowledgement_rests_on(made: ReplicatedSet) -> None:
+    """With a time-out of its own the master had acknowledged alone, and a replica counted as having everything."""
+    changed = {
+        "sync_binlog": "0",
+        "innodb_flush_log_at_trx_commit": "2",
+        "sync_relay_log": "10000",
+        "rpl_semi_sync_master_wait_point": "AFTER_COMMIT",
+        "rpl_semi_sync_master_timeout": "100",
+        "rpl_semi_sync_master_wait_no_slave": "0",
+    }
+    for number in (1, 0):
+        made.databases[number].sql(*(f"SET GLOBAL {name} = {value}" for name, value in changed.items()))
+        with Session(made.locate(number)) as session:
+            assert drift.drifted(session) == changed
+            drift.set_back(made.group(number), changed)
+            assert drift.drifted(session) == {}
+        assert bool(made.record.alone) is (number == made.record.master)
+    made.settle()
 
 
 def test_it_gives_a_copy_of_the_data(made: ReplicatedSet) -> None:

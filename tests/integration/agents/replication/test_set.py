@@ -47,6 +47,20 @@ def test_a_new_set_has_two_copies_of_each_transaction(databases: Databases) -> N
     assert all(writer.acknowledged <= each.ids() for each in made.databases[:1])
 
 
+def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: Databases) -> None:
+    """By its position it had everything, and none of the rows."""
+    made = started(databases, 2)
+    made.databases[1].sql("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = 'app.%'", "START SLAVE")
+    written(made, 0)
+    state = made.tend(1)
+    assert isinstance(state, State)
+    assert (state.broken, "by replicate_wild_ignore_table" in state.told) == (True, True)
+    made.databases[0].kill()
+    made.gone.add(0)
+    with pytest.raises(Refused, match="leaves rows out"):
+        made.promote(1)
+
+
 def test_a_new_set_that_never_acknowledges_alone_gets_its_replicas(databases: Databases) -> None:
     """The account by which they log in is written before anything waits for them."""
     made = ReplicatedSet(databases(2))

@@ -159,7 +159,7 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch, entry: object, told: set[str]
 ) -> None:
     agent = ReplicatedMariaDbAgent()
-    for name in ("Session", "end_late_session", "look"):
+    for name in ("Session", "end_late_session", "look", "drift"):
         monkeypatch.setattr(mariadb_replicated, name, MagicMock())
     monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: State("kept out", apart=writers("0-2-7")))
     monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, TimeoutError(), entry]))
@@ -186,7 +186,7 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
         said = agent._tended(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
         return said.get("saved-db:1"), "seed-db:1" in said
 
-    for name in ("Session", "end_late_session", "look"):
+    for name in ("Session", "end_late_session", "look", "drift"):
         monkeypatch.setattr(mariadb_replicated, name, MagicMock())
     monkeypatch.setattr(mariadb_replicated, "ledger_entry", ledger_entry)
     monkeypatch.setattr(agent, "_group", Mock())

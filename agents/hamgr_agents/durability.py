@@ -1,0 +1,38 @@
+"""Whether a single MariaDB keeps what it has acknowledged, when its disk is taken from one moment to the next. Pure.
+
+A fence is a power failure to it: what was not synced is gone, and so is all that is not on a volume.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
+from hamgr.kube.objects import Obj
+from hamgr.kube.volumes import written_sources
+
+SETTINGS = "SELECT @@innodb_flush_log_at_trx_commit, @@log_bin AND @@sync_binlog <> 1, @@datadir"
+"""Its row is the last three arguments of `risks`."""
+_KUBELETS_OWN = "kubernetes.io~csi"  # in the path of a volume that a container is given without a mount of its own
+
+
+def risks(pod: Obj, flush_log: int, binlog_unsynced: int, datadir: str) -> Iterator[str]:
+    """Each way in which a failover loses acknowledged writes, and what to do about it."""
+    if not _is_kept(pod, PurePosixPath(datadir)):
+        yield f"its data directory {datadir} is on no claim, so it goes with the pod: dump it, and mount one there"
+    if flush_log in (0, 2):
+        yield f"innodb_flush_log_at_trx_commit is {flush_log}, which syncs once a second: set it to 1"
+    elif flush_log == 1 and binlog_unsynced:  # 3 syncs the commit as well, and not only its preparation
+        yield "its recovery takes back what the binary log has lost: set sync_binlog to 1"
+
+
+def _is_kept(pod: Obj, directory: PurePosixPath) -> bool:
+    """Whether the innermost mount above it, in some container, is of a volume that outlives the pod."""
+    spec = pod["spec"]
+    claims = {volume["name"] for volume in spec.get("volumes") or [] if volume.get("persistentVolumeClaim")}
+    kept = claims.union(written_sources(pod))
+    for container in spec["containers"]:
+        mounts = {PurePosixPath(mount["mountPath"]): mount["name"] for mount in container.get("volumeMounts") or []}
+        if next((mounts[folder] for folder in (directory, *directory.parents) if folder in mounts), None) in kept:
+            return True
+    return _KUBELETS_OWN in directory.parts
