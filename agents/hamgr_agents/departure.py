@@ -6,7 +6,16 @@ from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import NODE, POD, Obj, pod_name, uid_of
 from hamgr.kube.pods import ended_cleanly, has_ended, has_run, is_ours, node_of, on_node
-from hamgr.kube.volumes import UnboundClaim, UnusableVolume, Volume, claims_of, in_use, users_of_claim, written_sources
+from hamgr.kube.volumes import (
+    UnboundClaim,
+    UnusableVolume,
+    Volume,
+    attach_required,
+    claims_of,
+    in_use,
+    users_of_claim,
+    written_sources,
+)
 from hamgr_agents.observation import access, ask_for, volume_behind, why_held, why_not_gone
 
 
@@ -50,13 +59,19 @@ def why_it_may_start(ctx: ActionContext) -> str:
     return "" if let_go else f"the kubelet of {ctx.node} has not let go of UID {uid_of(last)} yet"
 
 
-def why_it_may_write(ctx: ActionContext) -> str:
-    """Of a pod that ran here and has no object any more: why it may still write what no disk's detach tells of."""
-    last = access(ctx).cache.last_seen(POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
-    if last is None or not is_ours(last, ctx.cluster, ctx.name) or not has_run(last) or _end_was_seen(ctx):
+def why_it_may_write(ctx: ActionContext, pod: Obj | None) -> str:
+    """Of a pod that ran here and is being deleted, or has no object any more (None): why it may still write what no
+    disk's detach tells of."""
+    last = pod or access(ctx).cache.last_seen(POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
+    if last is None or not is_ours(last, ctx.cluster, ctx.name) or not has_run(last):
         return ""
-    _, silent = _volumes_left(ctx, last)
-    return why_not_gone(ctx, last, silent) if silent else ""
+    if has_ended(last) or (pod is None and _end_was_seen(ctx)):
+        return ""
+    disks, silent = _volumes_left(ctx, last)
+    silent += [disk.pv for disk in disks if not attach_required(access(ctx).kube, disk.driver)]
+    if not silent:
+        return ""
+    return why_not_gone(ctx, last, silent) if pod is None else f"it may still write to {silent[0]}"
 
 
 def _end_was_seen(ctx: ActionContext) -> bool:
@@ -69,7 +84,7 @@ def _end_was_seen(ctx: ActionContext) -> bool:
 def _volumes_left(ctx: ActionContext, pod: Obj) -> tuple[list[Volume], list[str]]:
     """What the pod may still write to: disks whose release the node tells of, and names of volumes without such."""
     namespace = ctx.text("namespace")
-    others = on_node(access(ctx).kube, ctx.node, namespace)
+    others = [other for other in on_node(access(ctx).kube, ctx.node, namespace) if uid_of(other) != uid_of(pod)]
     disks, silent = [], list(written_sources(pod))
     for claim in claims_of(pod):
         if users_of_claim(others, namespace, claim):

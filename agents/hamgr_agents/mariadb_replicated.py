@@ -440,7 +440,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if not ctx.interval_ms and writable:  # a probe only looks
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, attributes=_attributes(ctx, _MASTER, "", ""))
             if writable:
-                state = tend_master(group, self._since)
+                is_left = bool(result.attributes.get(f"{UNSAFE}{ctx.instance}"))
+                state = tend_master(group, self._since, may_not_wait=is_left and drift.may_acknowledge_alone(changed))
                 with writing(login, group.admit, TURN_S) as session:
                     account, password = group.terms.account, group.terms.password
                     keep_replica_account(session, account, password, tls=group.all_have_tls())
@@ -461,7 +462,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
             waits = _writes(ctx, f"nobody can see to it: {said(error)}" if promoted else "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
-            return replace(result, rc=rc, reason=said(error), attributes={**_state(ctx, said(error)), **waits, **reads})
+            attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads}
+            return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
         score = self._score(ctx, record, state)
         attributes = dict(_attributes(ctx, score, state.told, state.reads))
         may_replace = ctx.text("on_divergence") == "reseed" or "order_reseed" in ctx.meta

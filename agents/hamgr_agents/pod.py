@@ -553,9 +553,9 @@ class PodAgent(Agent):
         if pod is not None and is_unbound(pod):
             pod = None
         judged = judge_pod(pod)
-        if pod is None and not ctx.interval_ms and (held := why_it_may_write(ctx)):
-            why = f"pod {pod_name(ctx.name, ctx.node)} was {_UNCONFIRMED}: {held}"
-            return ActionResult(Ocf.ERR_GENERIC, why)
+        if not ctx.interval_ms and (pod is None or is_terminating(pod)) and (held := why_it_may_write(ctx, pod)):
+            state = f"was {_UNCONFIRMED}" if pod is None else "is still being stopped"
+            return ActionResult(Ocf.ERR_GENERIC, f"pod {pod_name(ctx.name, ctx.node)} {state}: {held}")
         if pod is None or judged.state in (PodState.TERMINATING, PodState.ENDED, PodState.PARKED):
             self._patience.forget(ctx)
             crashed = pod is not None and ctx.interval_ms and has_ended_by_itself(pod)

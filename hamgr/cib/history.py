@@ -197,7 +197,8 @@ def taken_back(state: NodeState, before: ResourceHistory) -> NodeState:
         ops = (*(op for op in entry.ops if op.id not in replaced), *(op for op in before.ops if op.id in replaced))
         return _without_recurring(replace(entry, ops=ops))
 
-    return _map_history(state, before.id, as_before)
+    restored = _map_history(state, before.id, as_before)
+    return outdated(restored, before.id) if is_outdated(state, before.id) else restored  # by an order since
 
 
 def forget_resource(state: NodeState, resource: str) -> NodeState:
@@ -285,6 +286,11 @@ def _unprobed(state: NodeState, resources: Collection[str]) -> NodeState:
     are stopped if their definition changes before the answer."""
     kept = (h for h in state.resources if h.id not in resources or h.started is not None)
     return replace(state, resources=tuple(replace(h, ops=()) if h.id in resources else h for h in kept))
+
+
+def is_being_stopped(entry: ResourceHistory) -> bool:
+    """Whether a stop of it has begun, and its result is not on record."""
+    return any(op.op_status == PENDING and op.operation == "stop" for op in entry.ops)
 
 
 def _is_under_way(entry: ResourceHistory) -> bool:

@@ -335,10 +335,12 @@ class LeaderSession:
             if change.key.startswith(HOSTS):  # something is wrong with that machine, or no more
                 self._parts.executor.poke_node(change.key.removeprefix(HOSTS))
         if any(change.key == CONFIG for change in changes):
+            cluster = self._parts.cluster
+            before = None if cluster.configuration is None else cluster.configured
             self._configure(self._deps.store.read(CONFIG))
             self._parts.transitions.reschedule("the configuration has changed")
             try:
-                self._disk_care.note_configuration()
+                self._disk_care.note_configuration(before)
             except Exception:  # one odd object must not cost the leadership
                 log.exception("courtesy_failed")
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):

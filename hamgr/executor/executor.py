@@ -470,8 +470,7 @@ class Executor:
 
     def _act(self, run: _Run) -> tuple[ExecStatus, ActionResult]:
         """An API server that does not answer, or refuses, says nothing about the resource: actions are tried again
-        until their time is up, as they are safe to repeat; a recurring monitor waits for its next turn and reports
-        nothing."""
+        until their time is up, as they are safe to repeat; a recurring monitor waits for its next turn."""
         op = run.op
         try:
             agent = self._registry.get(op.agent)
@@ -634,8 +633,9 @@ class Executor:
         now = self._clock()
         if status is ExecStatus.NOT_CONNECTED and run.op.interval_ms:
             log.info("monitor_without_answer", resource=run.op.name, node=run.op.node, reason=result.reason)
-            return
-        if run.op.interval_ms and not self._is_news(run, status, result, began):
+            if not self._is_first_refused(run):
+                return
+        elif run.op.interval_ms and not self._is_news(run, status, result, began):
             return
         for op in run.ops:
             outcome = OpResult(
@@ -656,6 +656,15 @@ class Executor:
                 self._on_result(outcome)
             except Exception:
                 log.exception("result_not_taken", resource=op.name, task=op.task, node=op.node)
+
+    def _is_first_refused(self, run: _Run) -> bool:
+        """Whether a monitor was refused whose first word somebody may wait for: that may last for days."""
+        with self._wakeup:
+            recurring = self._recurring.get(run.op.identity)
+            if recurring is None or recurring.reported is not None or not recurring.refused:
+                return False
+            run.ops = [recurring.op]
+            return True
 
     def _is_news(self, run: _Run, status: ExecStatus, result: ActionResult, began: float) -> bool:
         """Whether a recurring run says something that was not reported yet; remembers that it now is."""

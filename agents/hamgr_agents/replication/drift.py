@@ -11,25 +11,44 @@ from hamgr_agents.replication.tending import TURN_S
 from hamgr_agents.sql import Session, writing
 
 _NAMES = {name.replace("-", "_"): server_settings()[name] for name in DURABLE}
+_SEMI_SYNC = "rpl_semi_sync"
+_STATUS = "rpl_semi_sync_master_status"  # OFF though it is enabled: a time-out has struck, and commits wait no more
 
 
 def drifted(session: Session) -> dict[str, str]:
     """Those that are not what the server was started with, and what they are."""
     (row,) = session.rows("SELECT " + ", ".join(f"@@{name}" for name in _NAMES))
-    return {name: str(now) for (name, value), now in zip(_NAMES.items(), row, strict=True) if str(now) != str(value)}
+    found = {name: str(now) for (name, value), now in zip(_NAMES.items(), row, strict=True) if str(now) != str(value)}
+    return found | ({_STATUS: "OFF"} if _has_fallen_back(session) else {})
 
 
 def told(drift: Mapping[str, str]) -> str:
     """What was found, for people."""
-    return "somebody has set " + " and ".join(f"{name} = {value}" for name, value in drift.items())
+    return " and ".join(f"{name} was {value}" for name, value in drift.items())
+
+
+def may_acknowledge_alone(drift: Mapping[str, str]) -> bool:
+    """Whether a master with these may not wait for a replica."""
+    return any(name.startswith(_SEMI_SYNC) for name in drift)
 
 
 def set_back(group: Group, drift: Mapping[str, str]) -> None:
-    """A master may have acknowledged alone meanwhile: that is on record first, until a replica has everything.
-
-    Raises what sessions raise.
+    """That a master may have acknowledged alone is on record first, until a replica has everything. One that has ceased
+    to wait is switched off altogether: only switching it on makes it wait at once. Raises what sessions raise.
     """
-    if any(name.startswith("rpl_semi_sync") for name in drift):
+    if may_acknowledge_alone(drift):
         group.update(lambda now: replace(now, alone=now.alone or told(drift)) if now.master == group.me else now)
     with writing(group.locate(group.me), group.admit, TURN_S) as session:
-        session.run("SET " + ", ".join(f"GLOBAL {name} = %s" for name in drift), *(_NAMES[name] for name in drift))
+        for name in sorted(drift.keys() - {_STATUS}, key=lambda name: not name.startswith(_SEMI_SYNC)):
+            session.run(f"SET GLOBAL {name} = %s", _NAMES[name])  # one by one: each takes a right of its own
+        if may_acknowledge_alone(drift) and _has_fallen_back(session):
+            session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+
+
+def _has_fallen_back(session: Session) -> bool:
+    """The status is asked before and after: an action of ours may switch both on or off in between."""
+
+    def is_off() -> bool:
+        return [value for _, value in session.rows(f"SHOW STATUS LIKE '{_STATUS}'")] == ["OFF"]
+
+    return is_off() and bool(int(session.one("SELECT @@rpl_semi_sync_master_enabled"))) and is_off()

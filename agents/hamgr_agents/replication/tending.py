@@ -93,11 +93,11 @@ class State:
 # -- the master --------------------------------------------------------------------------------------------------------
 
 
-def tend_master(group: Group, since: Since) -> State:
+def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> State:
     """Bring the set nearer to two copies of each transaction, and say what is missing to that.
 
     Nobody waits for the servers that do not answer: a session that may write is open for a step alone. Raises what
-    sessions raise.
+    sessions raise. may_not_wait: by its settings; then it counts as alone, whatever the replicas have.
     """
     for _ in range(_STEPS):
         record = group.record()
@@ -111,7 +111,7 @@ def tend_master(group: Group, since: Since) -> State:
         master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen))
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
-        if step is None:
+        if step is None or (may_not_wait and step.do is Do.COVER):
             return replace(_missing(record, seen, replicas), alone=alone)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:

@@ -9,19 +9,20 @@ from functools import partial
 
 import structlog
 
+from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of, number_of
-from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource
+from hamgr.cib.model import Cib, Clone, Group, NvSet, Primitive, Resource, Started
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.findings import Sharing
-from hamgr.controller.disks.pod_specs import claims_used, find_bars
+from hamgr.controller.disks.pod_specs import claims_used, find_bars, pod_spec
 from hamgr.controller.disks.workloads import Source, Workloads
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.tree import primitives
+from hamgr.controller.tree import Configured, primitives
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (
@@ -41,7 +42,6 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
-from hamgr.scheduler import schedule
 
 _LOOK_EVERY_S = 3.0
 _SHARE = 0.005  # of the loop's time at most, while it has a transition to see to
@@ -139,6 +139,7 @@ class DiskCare:
         self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
+        self._restarting: dict[tuple[str, str], Started | None] = {}  # by instance and node: with what it ran before
 
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
@@ -168,19 +169,40 @@ class DiskCare:
         self._settled = None if ordered else situation
         self._took_s = time.thread_time() - began
 
-    def note_configuration(self) -> None:
-        """Before the scheduler is asked about a new cluster file: its templates and claims may be for other nodes."""
-        if self._cache is not None and self._cluster.configuration is not None:
-            self._look_at_bars(self._cluster.cib(), self._cache)
+    def note_configuration(self, before: Configured | None) -> None:
+        """Before the scheduler is asked about a new cluster file: its templates and claims may be for other nodes.
+
+        What is restarted for that does not stay on its node for being there. The instances of a set do: they get a new
+        definition one after the other, and a bar would move them at once.
+        """
+        if self._cache is None or before is None:
+            return
+        workloads, agents = self._workloads.known(), self._cluster.agents
+
+        def needs(primitive: Primitive | None) -> object:
+            return primitive and (pod_spec(primitive, workloads), claims_used(primitive, workloads, agents))
+
+        single = (each for each in self._cluster.configured.primitives.values() if number_of(each.id) is None)
+        changed = {each.id for each in single if needs(each) != needs(before.primitives.get(each.id))}
+        self._restarting = {
+            (entry.id, node): entry.started
+            for node in self._cluster_state.memberships
+            for entry in self._cluster_state.state(node).resources
+            if entry.id in before.primitives and (entry.id in changed or self._is_restarting(entry.id, node))
+        }
+        self._look_at_bars(self._cluster.cib(), self._cache)
+
+    def _is_restarting(self, resource: str, node: str) -> bool:
+        started = history.last_start(self._cluster_state.state(node), resource)
+        return started is not None and self._restarting.get((resource, node)) == started
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
         active = once(partial(running_on, cib, now=int(self._parts.now())))
-        stopped = once(partial(self._stopped, cib))
 
         def stays(resource: str, node: str) -> bool:
-            return resource in active(node) and (resource, node) not in stopped()
+            return resource in active(node) and not self._is_restarting(resource, node)
 
         bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
         if bars != self._cluster_state.bars:
@@ -188,12 +210,6 @@ class DiskCare:
             self._transitions.reschedule(
                 "what nodes can have has changed (labels, node affinity of templates or volumes)"
             )
-
-    def _stopped(self, cib: Cib) -> set[tuple[str, str]]:
-        """What the scheduler stops anyway, for a new definition say, and where. Not the instances of a set: they get
-        that one after the other, and a bar would move them at once."""
-        stops = (action for action in schedule(cib, self._cluster.time()).actions if action.task == "stop")
-        return {(action.entry, action.node) for action in stops if number_of(action.entry) is None}
 
     def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
         """Whether anything was ordered: it may fail, and has to be ordered again then."""

@@ -91,7 +91,7 @@ class TransitionActions:
             return
         if action.task == "stop":
             entries = (entry for entry in self._cluster_state.state(action.node).resources if entry.id == action.entry)
-            settled = (entry for entry in entries if all(op.op_status != history.PENDING for op in entry.ops))
+            settled = (entry for entry in entries if not history.is_being_stopped(entry))
             self._before_stop |= {(entry.id, action.node): entry for entry in settled}
         pending = self._record_of(run, action)
         self._cluster_state.update(action.node, lambda state: history.record_result(state, pending))

@@ -74,8 +74,9 @@ class OperationResults:
             if result.op.key != PARK:
                 log.info("late_result_dropped", resource=result.op.name, task=result.op.task, node=result.op.node)
             return
-        if result.exec_status is ExecStatus.NOT_CONNECTED and run is not None and action is not None:
-            self._put_off(run, action, result)
+        if result.exec_status is ExecStatus.NOT_CONNECTED:
+            if run is not None and action is not None and action.id in run.graph.in_flight:
+                self._put_off(run, action, result)
             return
         if action is None and not self._executor.is_recurring(result.op):
             return  # the last word of a monitor that was ended: on record, it would count as one that goes on
@@ -176,10 +177,12 @@ class OperationResults:
         running: only a stop proves its end.
         """
         op = result.op
+        if op.interval_ms:  # it goes on by itself, and is on record once it has had a look
+            run.graph.confirm(action.id)
+            return
         if op.task == "stop":
             self._actions.take_back_stop(action)
-        if action.id in run.graph.in_flight:
-            run.graph.fail(action.id)
+        run.graph.fail(action.id)
         text = f"{op.task} of {op.name} on {op.node} is put off: {result.reason}"
         self._recorder.emit("put_off", text, level="warning", node=op.node, resource=op.name)
         self._transitions.reschedule(f"{op.task} of {op.name} on {op.node} is put off")

@@ -60,6 +60,7 @@ class Waiting:
         pause_s = _ASK_S if known is None else min(known.pause_s * 2, _LONGEST_S)
         since = self._forgotten.pop((op.name, why), decided_at) if known is None else known.since
         self._waits[op.name] = _Wait(op, why, since, self._clock() + pause_s, pause_s, is_missing=known is None)
+        self.is_in_doubt = self.is_in_doubt or decided_at < self._ordered_at
         return known is None or known.why != why
 
     def end(self, resource: str) -> None:

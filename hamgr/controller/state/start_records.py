@@ -28,8 +28,10 @@ class StartRecords:
             self._cluster_state.update(node, lambda state: completed(self._cluster.configured, state, self._agents))
 
     def forget(self, node: str, resource: str) -> None:
-        """Do not believe what is on record of a resource any more; its failures are forgotten with it."""
+        """Do not believe what is on record of a resource any more; its failures are forgotten with it. Of one that
+        is being stopped only these: a probe would prove less than that stop."""
         entry = next((h for h in self._cluster_state.state(node).resources if h.id == resource), None)
         findable = entry is None or self.is_findable(entry)
         cleared = history.clear_failures(self._cluster_state.state(node), resource)
-        self._cluster_state.set_state(history.doubt(cleared, resource, findable=findable))
+        is_stopping = entry is not None and history.is_being_stopped(entry)
+        self._cluster_state.set_state(cleared if is_stopping else history.doubt(cleared, resource, findable=findable))

@@ -98,6 +98,7 @@ def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     yield from _of_fences(doc)
     for resource in doc.resources:
         yield from _of_orphan(resource, doc, insight) if resource.orphaned else _of_resource(resource, doc, insight)
+    yield from _of_durability(doc)
     yield from _of_replicas(doc)
     yield from _of_failures(doc)
 
@@ -140,11 +141,6 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
     if node.maintenance and not doc.maintenance:
         text = f"node {name} is in maintenance: nothing is started, stopped, monitored or fenced there"
         yield Finding("node-maintenance", f"{text}; end it with `hamgr maintenance off {name}`", node=name)
-    for attribute, why in node.attributes.items():
-        if attribute.startswith(UNSAFE):
-            instance = attribute.removeprefix(UNSAFE)
-            text = f"{instance} on {name} may lose acknowledged writes: {why}"
-            yield Finding("writes-unsafe", text, resource=instance, node=name)
     if node.standby_onfail:
         text = f"node {name} is in standby because an action with on-fail=standby has failed there"
         yield Finding("node-standby-onfail", f"{text}; mend the cause, then `hamgr cleanup --node {name}`", node=name)
@@ -186,6 +182,17 @@ def _is_in_cluster(target: str, doc: StatusDoc) -> bool:
 
 def _node_of(target: str) -> str:
     return "" if "/" in target else target
+
+
+def _of_durability(doc: StatusDoc) -> Iterator[Finding]:
+    """What agents have said of the instances that run."""
+    attributes = {node.name: node.attributes for node in doc.nodes}
+    for leaf in doc.leaves():
+        for node in leaf.nodes:
+            said = attributes.get(node, {})
+            if why := said.get(f"{UNSAFE}{leaf.id}") or said.get(f"{UNSAFE}{base_of(leaf.id)}"):
+                text = f"{leaf.id} on {node} may lose acknowledged writes: {why}"
+                yield Finding("writes-unsafe", text, resource=leaf.id, node=node)
 
 
 def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:

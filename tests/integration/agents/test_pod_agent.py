@@ -25,6 +25,7 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import boot_id as boot_id_of
 from hamgr.kube.objects import (
+    CSI_DRIVER,
     DEPLOYMENT,
     EVENT,
     NODE,
@@ -522,6 +523,22 @@ def test_a_probe_does_not_overlook_what_may_be_left_of_a_pod_removed_by_force(
     proved = context("db", "n1", template=template, departed=lambda *_: True)
     assert agent.perform("monitor", proved).rc is Ocf.NOT_RUNNING
     assert agent.perform("monitor", context("db", "n2", template=template)).rc is Ocf.NOT_RUNNING
+
+
+@pytest.mark.parametrize("attaches", [True, False])
+def test_nor_a_pod_that_does_not_end_where_no_attachment_keeps_others_from_its_disk(
+    world: ScriptedCluster, context: Context, agent: PodAgent, cache: Cache, attaches: bool
+) -> None:
+    world.kube.post(CSI_DRIVER.collection(), {"metadata": {"name": DRIVER}, "spec": {"attachRequired": attaches}})
+    world.add_volume("data")
+    ctx, expected = context("db", "n1", template=WITH_DISK), Ocf.NOT_RUNNING if attaches else Ocf.ERR_GENERIC
+    assert agent.perform("start", replace(ctx, unmounted=lambda *_: True)).rc is Ocf.OK
+    world.script.dead.add("n1")
+    world.kube.delete(POD.path("db-n1", "default"), uid=uid_of(pod(world.kube, "db-n1")), grace=30)
+    wait_until(lambda: is_terminating(cache.get(POD, "db-n1", "default") or {}))
+    assert agent.perform("monitor", ctx).rc is expected
+    forced(world, cache)
+    assert agent.perform("monitor", ctx).rc is expected
 
 
 def test_a_node_that_has_restarted_since_runs_nothing_of_a_pod_removed_by_force(

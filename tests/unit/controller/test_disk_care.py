@@ -159,11 +159,15 @@ def test_a_new_template_for_other_nodes_is_not_tried_where_the_old_one_runs() ->
     world = World.at_rest(in_zone("a"), cache=objects)
     care = care_of(world, objects)
     objects.zones["n1"] = "c"
-    care.note_configuration()
+    before = world.cluster.configured
+    world.apply(in_zone("a").replace("agent: pod, params: {", "agent: pod, params: {restart_grace: 3s, "))
+    care.note_configuration(before)
     world.settle()
     assert world.where("db") == ["n1"], "another label alone moves nothing"
     world.apply(in_zone("b"))
-    care.note_configuration()
+    care.note_configuration(before)
+    care.advance()
+    world.executor.in_flight.clear()
     world.until(lambda: world.ops("start", "db") != [])
     assert [op.node for op in world.ops("start", "db")] == ["n3"]
 

@@ -152,7 +152,8 @@ def test_what_is_on_two_nodes_is_critical_but_for_a_migration() -> None:
 
 
 def test_what_may_lose_acknowledged_writes_is_a_warning() -> None:
-    document = replace(WELL, nodes=(replace(N1, attributes={"unsafe-db": "set sync_binlog to 1"}), N2))
+    said = {"unsafe-db": "set sync_binlog to 1"}
+    document = replace(WELL, nodes=(replace(N1, attributes=said), replace(N2, attributes=said)))
     (finding,) = found(document)
     assert (finding.severity, finding.text) == (WARNING, "db on n1 may lose acknowledged writes: set sync_binlog to 1")
 

@@ -189,3 +189,33 @@ def test_the_last_word_of_a_monitor_that_a_cleanup_has_ended_does_not_stand_for_
     world.settle()
     (new,) = (op for op in world.executor.recurring() if op.name == "db")
     assert (new.node, new.key != old.key) == (node, True)
+
+
+def test_a_monitor_that_is_refused_its_first_look_holds_up_no_transition() -> None:
+    world = World()
+    world.until(lambda: any(op.interval_ms for op in world.ops("monitor", "db")))
+    (monitor,) = world.ops("monitor", "db")
+    world.end(monitor, 1, ExecStatus.NOT_CONNECTED)
+    world.settle()
+    assert history.fail_counts(world.cluster_state.state(monitor.node)) == {}
+
+
+def test_a_cleanup_does_not_put_a_probe_in_the_place_of_a_stop() -> None:
+    world, node = World.serving()
+    order(world, "standby", node=node, on=True)
+    world.until(lambda: world.ops("stop", "db") != [])
+    order(world, "cleanup", everything=True, resource="db", node=node)
+    world.end(world.ops("stop", "db")[0], 1, ExecStatus.NOT_CONNECTED)
+    world.advance()
+    assert [op.task for op in world.executor.in_flight if op.name == "db"] == ["stop"]
+
+
+def test_a_restart_that_is_ordered_during_a_stop_outlasts_its_being_put_off() -> None:
+    world, node = World.serving()
+    order(world, "standby", node=node, on=True)
+    world.until(lambda: world.ops("stop", "db") != [])
+    world.cluster_state.update(node, lambda state: history.outdated(state, "db"))
+    order(world, "standby", node=node, on=False)
+    world.end(world.ops("stop", "db")[0], 1, ExecStatus.NOT_CONNECTED)
+    world.advance()
+    assert world.ops("stop", "db") != []

@@ -309,9 +309,13 @@ def test_a_monitor_that_may_not_look_finds_no_failure(bench: Bench) -> None:
     bench.agent.behaviors["monitor"] = refuse
     bench.executor.schedule_recurring(op("monitor", interval_ms=10))
     wait_until(lambda: [why for _, why in bench.executor.held_up()] == ["pods is forbidden"])
+    assert bench.result().exec_status is ExecStatus.NOT_CONNECTED  # for who waits for its first word
     del bench.agent.behaviors["monitor"]
-    assert bench.result().rc is Ocf.OK
+    wait_until(lambda: bench.result().exec_status is ExecStatus.DONE)
     assert bench.executor.held_up() == []
+    bench.agent.behaviors["monitor"] = refuse
+    wait_until(bench.executor.held_up)
+    assert bench.silent()
 
 
 @pytest.mark.parametrize(

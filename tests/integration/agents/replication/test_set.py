@@ -18,7 +18,7 @@ import pytest
 from fixtures.databases import Database, free_port, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
-from hamgr_agents.replication import promotion, tending
+from hamgr_agents.replication import drift, promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, NoPod
 from hamgr_agents.replication.gtid import Position
@@ -59,6 +59,26 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
     made.gone.add(0)
     with pytest.raises(Refused, match="leaves rows out"):
         made.promote(1)
+
+
+def test_a_master_that_has_ceased_to_wait_by_itself_counts_as_alone_until_it_waits_again(databases: Databases) -> None:
+    """Also when the time-out that somebody had given it is taken back already."""
+    made = started(databases, 2)
+    master = made.databases[0]
+    made.databases[1].sql("STOP SLAVE IO_THREAD")
+    master.sql("SET GLOBAL rpl_semi_sync_master_timeout = 10")
+    written(made, 0, rows=5)
+    master.sql(f"SET GLOBAL rpl_semi_sync_master_timeout = {2**64 - 1}")
+    with master.session() as session:
+        found = drift.drifted(session)
+    assert found == {"rpl_semi_sync_master_status": "OFF"}
+    drift.set_back(made.group(0), found)
+    assert (bool(made.record.alone), made.look(0).waits) == (True, False)
+    wait_until(lambda: made.tend(1) and made.look(1).has().covers(made.look(0).written))
+    tend_master(made.group(0), made.since, may_not_wait=True)
+    assert made.record.alone
+    made.settle()
+    assert master.sql("SHOW STATUS LIKE 'Rpl_semi_sync_master_status'")[0][1] == "ON"
 
 
 def test_a_new_set_that_never_acknowledges_alone_gets_its_replicas(databases: Databases) -> None:
