@@ -612,7 +612,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def _group(self, ctx: ActionContext) -> Group:
         """Raises KubeError, KeyError and ValueError for a password that cannot be read."""
         names = {peer.number: peer.instance for peer in ctx.peers} | {ctx.number or 0: ctx.instance}
-        active = {peer.number for peer in ctx.peers if peer.role != STOPPED} | {ctx.number or 0}
+        active = {peer.number for peer in ctx.peers if peer.role != STOPPED or peer.unsure} | {ctx.number or 0}
         secret = self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
         terms = Terms(
             account=_replica_user(ctx),

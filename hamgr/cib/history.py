@@ -6,6 +6,8 @@ so the controller and the simulator both record through here.
 
 from __future__ import annotations
 
+from functools import reduce
+
 from hamgr.cib import scores
 from hamgr.cib.model import Agent, Cib, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.cib.records import dataclass, replace
@@ -62,7 +64,6 @@ class Result:
 
 
 _OUTDATED = "outdated "  # begins no digest that any definition has
-_DUE = "restart-"  # begins the attribute that says so of a resource without history, until it is known whether it runs
 
 
 def op_key(resource: str, operation: str, interval_ms: int) -> str:
@@ -263,15 +264,16 @@ def forget_pending(
 
     Without operations on record the scheduler probes a resource. One that a probe would not find (not findable: its
     definition is gone or has changed, also since it was to be probed) counts as running, so that it is stopped.
-    Stopping what is stopped already does no harm.
+    So does one that was being stopped, and it is `outdated`: a probe would prove less than the stop, which is made
+    again. Stopping what is stopped already does no harm.
     """
-    pending = (h for h in state.resources if _is_under_way(h) and h.id not in under_way)
-    unsure = {h.id: findable(h) for h in pending}
-    probed = tuple(name for name, is_found in unsure.items() if is_found)
+    pending = [h for h in state.resources if _is_under_way(h) and h.id not in under_way]
+    stopping = [h.id for h in pending if is_being_stopped(h)]
+    probed = tuple(h.id for h in pending if h.id not in stopping and findable(h))
     unprobed = (h for h in state.resources if not h.ops and h.started is not None)
-    assumed = (*(name for name in unsure if name not in probed), *(h.id for h in unprobed if not findable(h)))
-    state = set_attributes(state, {f"{_DUE}{name}": "true" for name in probed if is_outdated(state, name)})
-    return _map_histories(_unprobed(state, probed), assumed, _assumed_running), probed, assumed
+    assumed = (*(h.id for h in pending if h.id not in probed), *(h.id for h in unprobed if not findable(h)))
+    state = _map_histories(_unprobed(state, probed), assumed, _assumed_running)
+    return reduce(outdated, stopping, state), probed, assumed
 
 
 def doubt(state: NodeState, resource: str, *, findable: bool) -> NodeState:
@@ -282,9 +284,9 @@ def doubt(state: NodeState, resource: str, *, findable: bool) -> NodeState:
 
 
 def _unprobed(state: NodeState, resources: Collection[str]) -> NodeState:
-    """A node's state in which some resources have to be looked for. With what they were started is kept: by that they
-    are stopped if their definition changes before the answer."""
-    kept = (h for h in state.resources if h.id not in resources or h.started is not None)
+    """A node's state in which some resources have to be looked for. With what those that may run were started is
+    kept: by that they are stopped if their definition changes before the answer, and restarted if it has changed."""
+    kept = (h for h in state.resources if h.id not in resources or (h.started is not None and not _is_down(h)))
     return replace(state, resources=tuple(replace(h, ops=()) if h.id in resources else h for h in kept))
 
 
@@ -337,15 +339,6 @@ def assume_running(state: NodeState, resource: str, started: Started) -> NodeSta
 def outdated(state: NodeState, resource: str) -> NodeState:
     """A node's state in which a resource runs by another definition than today's: it is restarted, not reloaded."""
     return _with_digests(state, resource, lambda digest: f"{_OUTDATED}{digest.removeprefix(_OUTDATED)}")
-
-
-def settle_due(state: NodeState, resource: str, *, runs: bool) -> NodeState:
-    """A node's state after a look at a resource, or its start: one that was `outdated` when its history was dropped,
-    and runs, is so again."""
-    name = f"{_DUE}{resource}"
-    if name not in state.attributes:
-        return state
-    return set_attributes(outdated(state, resource) if runs else state, {name: None})
 
 
 def no_longer_outdated(state: NodeState, resource: str) -> NodeState:

@@ -66,7 +66,8 @@ class Peer:
 
     number: 0 of all instances of an anonymous clone. node: where it is, empty: nowhere. lost: that node is lost, or
     being fenced. pod_ip: of its pod, empty while that has none. attributes: the transient attributes of its node.
-    params: with which it was started there, without secrets.
+    params: with which it was started there, without secrets. unsure: it is on no node by the records, but has yet to
+    be probed where it ran: nothing proves its end.
     """
 
     instance: str
@@ -77,6 +78,7 @@ class Peer:
     lost: bool = False
     attributes: Mapping[str, str] = field(default_factory=dict)
     params: Mapping[str, str] = field(default_factory=dict)
+    unsure: bool = False
 
     @property
     def score(self) -> int:

@@ -10,6 +10,7 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
+from hamgr.cib.model import Started
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
@@ -21,6 +22,7 @@ from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.transition.clients_first import is_left_to_clients
 from hamgr.controller.transition.disk_order import holder, holds_disk
+from hamgr.controller.transition.followers import by_its_start
 from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
@@ -30,6 +32,7 @@ from hamgr.executor.sets import PREFIXES, SAVED, SEED, attributes_of, is_in_step
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
+_RUNS = (Ocf.OK, Ocf.RUNNING_PROMOTED, Ocf.DEGRADED, Ocf.DEGRADED_PROMOTED)
 
 log = structlog.get_logger(__name__)
 
@@ -106,20 +109,19 @@ class OperationResults:
         node, name = result.op.node, executed.resource
         was_degraded = name in history.degraded(self._cluster_state.state(node))
         is_due = result.op.task == "start" and history.is_outdated(self._cluster_state.state(node), name)
-        self._cluster_state.update(
-            result.op.node, lambda s: history.record_result(s, executed, start_failure_is_fatal=fatal)
-        )
+        known = self._start_in_doubt(executed)  # or what runs by an old definition would pass for one of today's
+        recorded = by_its_start(executed, known)
+        self._cluster_state.update(node, lambda s: history.record_result(s, recorded, start_failure_is_fatal=fatal))
         if is_due and not executed.failed:  # a restart was ordered since this start had begun
             self._cluster_state.update(node, lambda state: history.outdated(state, name))
         if result.op.task == "stop" and executed.failed:  # its monitors have ended all the same
             self._cluster_state.update(node, lambda state: history.forget_recurring_of(state, name))
         if action is not None and (
-            found(action, executed.rc) or _has_reloaded(action, executed) or self._is_unsure(action, executed)
+            (found(action, executed.rc) and known is None)
+            or _has_reloaded(action, executed)
+            or self._is_unsure(action, executed)
         ):
             self._actions.note_started(action)
-        if action is not None and action.task in ("monitor", "start") and not action.interval_ms:
-            runs = found(action, executed.rc)
-            self._cluster_state.update(node, lambda state: history.settle_due(state, name, runs=runs))
         self._take_attributes(result)
         if result.op.task in ("promote", "demote"):
             self._refusals.end(result.op.name)
@@ -129,6 +131,12 @@ class OperationResults:
         self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
         if was_degraded and not failed and name not in history.degraded(self._cluster_state.state(node)):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
+
+    def _start_in_doubt(self, executed: Result) -> Started | None:
+        """Of a probe that has found an instance whose history was dropped: with what that was started, if known."""
+        started = history.last_start(self._cluster_state.state(executed.node), executed.resource)
+        is_find = executed.operation == "monitor" and not executed.interval_ms and executed.rc in _RUNS
+        return started if is_find and started is not None and started.digest else None
 
     def _is_unsure(self, action: GraphAction, executed: Result) -> bool:
         """Whether a probe has failed: then the instance is stopped, and by what it was looked for with, unless there is

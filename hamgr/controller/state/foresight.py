@@ -8,6 +8,7 @@ from functools import cache, partial
 from typing import Any
 
 from hamgr.api.incidents import interrupts, stops
+from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
@@ -127,7 +128,9 @@ def fulfilled(
     }
     if not once:
         return overrides
-    cib, busy = assemble(), frozenset(moving())
+    cib = assemble()
+    unsure = {base_of(entry.id) for state in cib.node_states for entry in state.resources if history.is_unsure(entry)}
+    busy = unsure.union(moving())
     there, unsettled = cache(partial(places, cib, now)), cache(partial(_unsettled, cib, now))  # once for all orders
     for name, order in once.items():
         primitives = parts(cib, order.resource if isinstance(order, Override) else name.split("/")[1])

@@ -91,8 +91,5 @@ class HistoryRepair:
             text = f"how the last operation on {resource} ended is not known: {node} is probed"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
         for resource in assumed:
-            text = (
-                f"how the last operation on {resource} ended is not known, and its definition has changed since: it is "
-                f"stopped on {node} as it was started"
-            )
+            text = f"how the last operation on {resource} ended is not known: it is stopped on {node} as it was started"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)

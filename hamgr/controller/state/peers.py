@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import NodeState
 from hamgr.cib.roles import STOPPED, role_of
@@ -27,8 +28,11 @@ def peers_among(
     there twice.
     """
     found: dict[str, list[Peer]] = defaultdict(list)
+    unsure = set()
     for state in states:
         for entry in state.resources:
+            if history.is_unsure(entry):
+                unsure.add(entry.id)
             if base_of(entry.id) not in configured.unique or (role := role_of(entry)) == STOPPED:
                 continue
             number = number_of(entry.id) or 0
@@ -38,7 +42,7 @@ def peers_among(
     placed = {peer.instance for peers in found.values() for peer in peers}
     for instance in configured.primitives.keys() - placed:
         if (missing := number_of(instance)) is not None:
-            found[base_of(instance)].append(Peer(instance, missing))
+            found[base_of(instance)].append(Peer(instance, missing, unsure=instance in unsure))
     return {name: tuple(sorted(peers, key=lambda peer: (peer.number, peer.node))) for name, peers in found.items()}
 
 

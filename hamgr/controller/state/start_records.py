@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
+from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.transition.last_start import completed, is_findable
@@ -29,9 +30,10 @@ class StartRecords:
 
     def forget(self, node: str, resource: str) -> None:
         """Do not believe what is on record of a resource any more; its failures are forgotten with it. Of one that
-        is being stopped only these: a probe would prove less than that stop."""
+        is being stopped, or on a lost node, only these: a probe would prove less than that stop, or never come."""
         entry = next((h for h in self._cluster_state.state(node).resources if h.id == resource), None)
         findable = entry is None or self.is_findable(entry)
         cleared = history.clear_failures(self._cluster_state.state(node), resource)
-        is_stopping = entry is not None and history.is_being_stopped(entry)
-        self._cluster_state.set_state(cleared if is_stopping else history.doubt(cleared, resource, findable=findable))
+        is_lost = self._cluster_state.membership(node) is MembershipState.LOST
+        is_kept = is_lost or (entry is not None and history.is_being_stopped(entry))
+        self._cluster_state.set_state(cleared if is_kept else history.doubt(cleared, resource, findable=findable))

@@ -61,7 +61,11 @@ def in_its_role(done: Result, started: Started | None) -> Result:
 
 def found_in_role(done: Result, rc: int, started: Started | None) -> Result:
     """A promotion or demotion as a find: what a probe would say now, of what runs by the definition of its start."""
-    looked = replace(done, operation="monitor", renewed=True, rc=rc, target_rc=rc)
+    return by_its_start(replace(done, operation="monitor", renewed=True, rc=rc, target_rc=rc), started)
+
+
+def by_its_start(looked: Result, started: Started | None) -> Result:
+    """A find with the digests of the definition by which it was started, where that is known."""
     if started is None or not started.digest:
         return looked
     return replace(

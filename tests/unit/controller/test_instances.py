@@ -5,7 +5,7 @@ from __future__ import annotations
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, for_instance, number_of
-from hamgr.cib.model import Agent, Cib, Clone, Group, Node, NodeState, NvSet, Primitive
+from hamgr.cib.model import Agent, Cib, Clone, Group, Node, NodeState, NvSet, Primitive, ResourceHistory, Started
 from hamgr.cib.roles import role_of
 from hamgr.controller.fencing.targets import claims
 from hamgr.controller.state.homes import homes_of
@@ -108,3 +108,10 @@ def test_a_demotion_knows_who_follows() -> None:
     assert facts["CRM_meta_notify_inactive_resource"] == "db:2"
     assert "CRM_meta_notify_type" not in facts
     assert notify_facts(told, (told,), peers)["CRM_meta_notify_type"] == "pre"
+
+
+def test_an_instance_that_has_yet_to_be_probed_is_not_proved_to_run_nowhere() -> None:
+    """Its master took it off the record while it still acknowledged, and another replica was promoted without that."""
+    state = NodeState("n1", resources=(ResourceHistory("db:1", POD, started=Started(POD)),))
+    peers = peers_among(Configured.of(CIB), [state], set())["db"]
+    assert [peer.instance for peer in peers if peer.unsure] == ["db:1"]

@@ -122,13 +122,37 @@ def test_a_stop_whose_leader_died_is_taken_up_by_the_next_when_no_probe_would_fi
     assert ("disk", node) in world.truth
 
 
-def test_a_stop_whose_leader_died_is_probed_where_the_definition_is_the_same() -> None:
+def test_a_stop_whose_leader_died_is_made_again_also_where_the_definition_is_the_same() -> None:
     world = running(disk())
     world.text = text(disk() | {"meta": {"target-role": "Stopped"}})
     world.apply(world.text)
     stop_of(world, "disk")
     world.lead()
-    world.until(lambda: bool(world.ops("monitor", "disk")))
+    world.advance()
+    assert [op.task for op in world.executor.in_flight if op.name == "disk"] == ["stop"]
+
+
+@pytest.mark.parametrize("why", ["a change that is on no record", "an order"])
+def test_a_restart_that_is_due_outlasts_a_refresh(why: str) -> None:
+    """The probe found the old pod, which passed for one of the new template from then on."""
+    db = {"id": "db", "agent": "pod", "params": {"template": TEMPLATE}}
+    world = running(db)
+    (node,) = world.where("db")
+    if why == "an order":
+        world.cluster_state.update(node, lambda state: history.outdated(state, "db"))
+    else:
+        world.apply(text(db).replace("--password", "--secret"))
+    world.leader.start_records.forget(node, "db")
+    world.transitions.reschedule("refresh")
+    world.advance()
+    assert [op.task for op in world.executor.in_flight if op.name == "db"] == ["monitor"]
+    assert stop_of(world, "db").node == node
+    world.settle()
+    world.leader.start_records.forget(node, "db")
+    world.transitions.reschedule("refresh")
+    told = len(world.told)
+    world.settle()
+    assert not [text for code, text in world.told[told:] if code == "decision"], "once is enough"
 
 
 @pytest.mark.parametrize(

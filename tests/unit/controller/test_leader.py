@@ -61,7 +61,7 @@ def test_a_node_that_comes_back_before_its_fence_begins_is_monitored_again() -> 
     assert {op.name for op in world.executor.monitors.values() if op.node == node} >= {"db"}
 
 
-def test_what_was_in_flight_on_a_node_that_comes_back_is_probed() -> None:
+def test_a_stop_that_was_in_flight_on_a_node_that_comes_back_is_made_again() -> None:
     world, node = World.serving()
     world.cluster_state.set_overrides(world.cluster_state.overrides.resource_meta("db", "target-role", "Stopped"))
     world.transitions.reschedule("test")
@@ -71,9 +71,9 @@ def test_what_was_in_flight_on_a_node_that_comes_back_is_probed() -> None:
     world.advance()
     world.join(node)
     world.advance()
-    assert [op.node for op in world.ops("monitor", "db")] == [node]
+    assert [op.node for op in world.ops("stop", "db")] == [node]
     (told,) = [text for code, text in world.told if code == "operation_unknown"]
-    assert told == f"how the last operation on db ended is not known: {node} is probed"
+    assert told == f"how the last operation on db ended is not known: it is stopped on {node} as it was started"
     world.settle()
     assert world.where("db") == []
 
