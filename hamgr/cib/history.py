@@ -6,8 +6,6 @@ so the controller and the simulator both record through here.
 
 from __future__ import annotations
 
-from functools import reduce
-
 from hamgr.cib import scores
 from hamgr.cib.model import Agent, Cib, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.cib.records import dataclass, replace
@@ -130,6 +128,32 @@ def _renewal(resource: str) -> str:
     return f"{resource}_renewed_0"
 
 
+def _before_stop(resource: str) -> str:
+    """The id of the record that was the last one until a stop began, for as long as that is under way."""
+    return f"{resource}_before_stop_0"
+
+
+def stop_begun(state: NodeState, pending: Result) -> NodeState:
+    """A node's state with a stop under way. What was on record stays beside it, for `forget_pending`."""
+    last = f"{pending.resource}_last_0"
+
+    def begun(entry: ResourceHistory) -> ResourceHistory:
+        settled = (op for op in entry.ops if op.op_status != PENDING)
+        kept = (replace(op, id=_before_stop(entry.id)) if op.id == last else op for op in settled)
+        return replace(entry, agent=pending.agent, ops=(*kept, to_record(pending)))
+
+    return _map_history(_with_entries(state, pending.resource, pending.agent, []), pending.resource, begun)
+
+
+def _stop_taken_back(entry: ResourceHistory) -> ResourceHistory:
+    """The history as it was before the stop that is under way, but for the monitors that this has ended."""
+    last = f"{entry.id}_last_0"
+    kept = (replace(op, id=last) if op.id == _before_stop(entry.id) else op for op in entry.ops if op.id != last)
+    before = _without_recurring(replace(entry, ops=tuple(kept)))
+    is_known_to_run = any(op.id == last for op in before.ops) and not _is_down(before)
+    return before if is_known_to_run else _assumed_running(entry)
+
+
 def _start_before(found: Result) -> OpRecord:
     """A successful start at the same moment as a find: by a probe alone the scheduler would not forget what has failed
     before, and have it repaired again, for ever."""
@@ -149,7 +173,7 @@ def _is_probe(result: Result) -> bool:
 def _with_entries(state: NodeState, resource: str, agent: Agent, entries: list[OpRecord]) -> NodeState:
     ids = {entry.id for entry in entries}
     if f"{resource}_last_0" in ids:
-        ids.add(_renewal(resource))
+        ids |= {_renewal(resource), _before_stop(resource)}
     found = False
     histories = []
     for history in state.resources:
@@ -185,21 +209,6 @@ def forget_operation(state: NodeState, resource: str, operation: str, interval_m
             h, ops=tuple(op for op in h.ops if (op.operation_key or op.id) != key or "last_failure" in op.id)
         ),
     )
-
-
-def taken_back(state: NodeState, before: ResourceHistory) -> NodeState:
-    """A node's state in which an operation under way on that resource has never begun, but has ended its monitors.
-    before: the resource's history until then."""
-
-    def as_before(entry: ResourceHistory) -> ResourceHistory:
-        if not _is_under_way(entry):
-            return entry
-        replaced = (f"{entry.id}_last_0", _renewal(entry.id))
-        ops = (*(op for op in entry.ops if op.id not in replaced), *(op for op in before.ops if op.id in replaced))
-        return _without_recurring(replace(entry, ops=ops))
-
-    restored = _map_history(state, before.id, as_before)
-    return outdated(restored, before.id) if is_outdated(state, before.id) else restored  # by an order since
 
 
 def forget_resource(state: NodeState, resource: str) -> NodeState:
@@ -264,16 +273,16 @@ def forget_pending(
 
     Without operations on record the scheduler probes a resource. One that a probe would not find (not findable: its
     definition is gone or has changed, also since it was to be probed) counts as running, so that it is stopped.
-    So does one that was being stopped, and it is `outdated`: a probe would prove less than the stop, which is made
-    again. Stopping what is stopped already does no harm.
+    So does one that was being stopped, as it did before: a probe would prove less than the stop, which is made again
+    if it is still wanted. Stopping what is stopped already does no harm.
     """
     pending = [h for h in state.resources if _is_under_way(h) and h.id not in under_way]
     stopping = [h.id for h in pending if is_being_stopped(h)]
     probed = tuple(h.id for h in pending if h.id not in stopping and findable(h))
     unprobed = (h for h in state.resources if not h.ops and h.started is not None)
     assumed = (*(h.id for h in pending if h.id not in probed), *(h.id for h in unprobed if not findable(h)))
-    state = _map_histories(_unprobed(state, probed), assumed, _assumed_running)
-    return reduce(outdated, stopping, state), probed, assumed
+    state = _map_histories(_unprobed(state, probed), stopping, _stop_taken_back)
+    return _map_histories(state, set(assumed) - set(stopping), _assumed_running), probed, assumed
 
 
 def doubt(state: NodeState, resource: str, *, findable: bool) -> NodeState:
@@ -436,7 +445,7 @@ def _map_history(state: NodeState, resource: str, change: Any) -> NodeState:
     return _map_histories(state, (resource,), change)
 
 
-def _map_histories(state: NodeState, chosen: tuple[str, ...], change: Any) -> NodeState:
+def _map_histories(state: NodeState, chosen: Collection[str], change: Any) -> NodeState:
     return replace(state, resources=tuple(change(h) if h.id in chosen else h for h in state.resources))
 
 

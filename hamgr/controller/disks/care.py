@@ -139,7 +139,7 @@ class DiskCare:
         self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
-        self._restarting: dict[tuple[str, str], Started | None] = {}  # by instance and node: with what it ran before
+        self._ran_by: dict[tuple[str, str], tuple[Started | None, Primitive]] = {}  # by instance and node
 
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
@@ -177,24 +177,23 @@ class DiskCare:
         """
         if self._cache is None or before is None:
             return
-        workloads, agents = self._workloads.known(), self._cluster.agents
-
-        def needs(primitive: Primitive | None) -> object:
-            return primitive and (pod_spec(primitive, workloads), claims_used(primitive, workloads, agents))
-
-        single = (each for each in self._cluster.configured.primitives.values() if number_of(each.id) is None)
-        changed = {each.id for each in single if needs(each) != needs(before.primitives.get(each.id))}
-        self._restarting = {
-            (entry.id, node): entry.started
-            for node in self._cluster_state.memberships
-            for entry in self._cluster_state.state(node).resources
-            if entry.id in before.primitives and (entry.id in changed or self._is_restarting(entry.id, node))
-        }
+        for node in self._cluster_state.memberships:
+            for entry in self._cluster_state.state(node).resources:
+                old, key = before.primitives.get(entry.id), (entry.id, node)
+                if old is not None and number_of(entry.id) is None and not self._is_restarting(*key):
+                    self._ran_by[key] = entry.started, old
+        self._ran_by = {key: ran for key, ran in self._ran_by.items() if self._is_restarting(*key)}
         self._look_at_bars(self._cluster.cib(), self._cache)
 
     def _is_restarting(self, resource: str, node: str) -> bool:
-        started = history.last_start(self._cluster_state.state(node), resource)
-        return started is not None and self._restarting.get((resource, node)) == started
+        """Whether what was started there last has another template or other claims than the cluster file says now."""
+        started, old = self._ran_by.get((resource, node), (None, None))
+        new, state = self._cluster.configured.primitives.get(resource), self._cluster_state.state(node)
+        if old is None or new is None or started is None or started != history.last_start(state, resource):
+            return False
+        workloads, agents = self._workloads.known(), self._cluster.agents
+        was, now = ((pod_spec(each, workloads), claims_used(each, workloads, agents)) for each in (old, new))
+        return was != now
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}

@@ -13,7 +13,7 @@ from hamgr.cib import history
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Agent, ResourceHistory
+from hamgr.cib.model import Agent
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.parts import Parts
@@ -40,7 +40,6 @@ class TransitionActions:
         self._agents = parts.agents
         self._peers = parts.peers
         self._recurring: dict[tuple[str, str, int, str], Result] = {}  # operation's identity: its record when it began
-        self._before_stop: dict[tuple[str, str], ResourceHistory] = {}  # by instance and node
 
     def begin(self, run: TransitionRun, action: GraphAction) -> Effect | None:
         """Put an action on record, so that the next leader knows to look. None: with that it is done, and confirmed."""
@@ -89,19 +88,11 @@ class TransitionActions:
         if action.task == "monitor":  # a probe ends the monitors, of which a last word may have come since the cleanup
             self._cluster_state.update(action.node, lambda state: history.forget_recurring_of(state, action.entry))
             return
-        if action.task == "stop":
-            entries = (entry for entry in self._cluster_state.state(action.node).resources if entry.id == action.entry)
-            settled = (entry for entry in entries if not history.is_being_stopped(entry))
-            self._before_stop |= {(entry.id, action.node): entry for entry in settled}
         pending = self._record_of(run, action)
-        self._cluster_state.update(action.node, lambda state: history.record_result(state, pending))
+        record = history.stop_begun if action.task == "stop" else history.record_result
+        self._cluster_state.update(action.node, lambda state: record(state, pending))
         if action.task in STARTS:
             self.note_started(action)
-
-    def take_back_stop(self, action: GraphAction) -> None:
-        """Have on record again what was before this stop began."""
-        if (before := self._before_stop.pop((action.entry, action.node), None)) is not None:
-            self._cluster_state.update(action.node, lambda state: history.taken_back(state, before))
 
     def note_started(self, action: GraphAction) -> None:
         """Put on record with what an instance is started now, or was found or reloaded just now."""
@@ -113,8 +104,6 @@ class TransitionActions:
         earlier transition began."""
         if action is not None and run is not None:
             begun = self._record_of(run, action)
-            if action.task == "stop":
-                self._before_stop.pop((action.entry, action.node), None)
         else:  # with its digests: a record without them is taken for one of another definition
             begun = replace(self._recurring[result.op.identity], call_id=self._cluster_state.next_call_id())
         done = concluded(begun, as_expected(self._agents, result, begun))

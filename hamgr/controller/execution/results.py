@@ -179,17 +179,12 @@ class OperationResults:
         return replace(result, rc=Ocf.NOT_RUNNING, reason=f"what is there is {other}")
 
     def _put_off(self, run: TransitionRun, action: GraphAction, result: OpResult) -> None:
-        """An action that was held up until its time was over: the scheduler orders it again if it is still wanted.
-
-        How far a start has come a probe tells, as with one of an earlier leader. What was to be stopped counts as
-        running: only a stop proves its end.
-        """
+        """An action that was held up until its time was over. It stays on record as under way, like one of an earlier
+        leader (`HistoryRepair`), and the scheduler orders it again if it is still wanted."""
         op = result.op
         if op.interval_ms:  # it goes on by itself, and is on record once it has had a look
             run.graph.confirm(action.id)
             return
-        if op.task == "stop":
-            self._actions.take_back_stop(action)
         run.graph.fail(action.id)
         text = f"{op.task} of {op.name} on {op.node} is put off: {result.reason}"
         self._recorder.emit("put_off", text, level="warning", node=op.node, resource=op.name)

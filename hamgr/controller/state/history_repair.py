@@ -10,6 +10,7 @@ from hamgr.cib.model import ResourceHistory
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.executor.sets import attributes_of
 from hamgr.scheduler.transition import GraphAction
 
 
@@ -91,5 +92,7 @@ class HistoryRepair:
             text = f"how the last operation on {resource} ended is not known: {node} is probed"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
         for resource in assumed:
-            text = f"how the last operation on {resource} ended is not known: it is stopped on {node} as it was started"
+            unsaid = dict.fromkeys(attributes_of(resource))  # nobody is to rely on it before its monitor has looked
+            self._cluster_state.update(node, partial(history.set_attributes, values=unsaid))
+            text = f"how the last operation on {resource} ended is not known: it counts as running on {node}"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)

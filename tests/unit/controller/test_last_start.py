@@ -247,3 +247,24 @@ def test_a_start_on_record_that_nobody_can_read_counts_as_none() -> None:
     for broken in ("x", [], {"agent": 1}, {"agent": {}, "params": [], "timeouts": {}, "digest": "", "group": ""}):
         document = {**world.etcd.values[f"state/history/{node}/disk"], "started": broken}
         assert history.history_from_json(document).started is None
+
+
+def test_a_recovery_whose_leader_died_goes_on_and_its_failure_counts_once() -> None:
+    world, node = World.serving()
+    (monitor,) = (op for op in world.executor.recurring() if op.name == "db")
+    world.truth.discard(("db", node))
+    world.report(monitor, 7)
+    stop_of(world, "db")
+    world.lead()
+    world.settle()
+    assert (world.where("db"), history.fail_counts(world.cluster_state.state(node))) == ([node], {"db": 1})
+
+
+def test_a_stop_that_is_withdrawn_after_its_leader_died_restarts_nothing() -> None:
+    world = running(disk())
+    world.apply(text(disk() | {"meta": {"target-role": "Stopped"}}))
+    stop_of(world, "disk")
+    world.text = text(disk())
+    world.lead()
+    world.settle()
+    assert (len(world.where("disk")), [text for code, text in world.told if code == "decision"]) == (1, [])
