@@ -60,9 +60,14 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
     if timeout_s is None:
         return
     deadline, told = time.monotonic() + timeout_s, ""
-    while doing := (rest := ask_through(store, AskRest())).doing or (rest.waiting if with_starts else ""):
+    while True:
+        rest = ask_through(store, AskRest())
+        doing = rest.doing or (rest.waiting if with_starts else "")
+        if not doing:
+            return
         if not rest.doing and doing != told:
-            click.echo(told := doing, err=True)
+            told = doing
+            click.echo(told, err=True)
         if time.monotonic() >= deadline:
             text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
             raise CommandError(text, Exit.TIMEOUT)
