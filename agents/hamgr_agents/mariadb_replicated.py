@@ -58,6 +58,7 @@ from hamgr_agents.replication.instance_pod import (
     NOBODY,
     PREPARE,
     REPLACED,
+    SEEDED,
     Account,
     Instance,
     Server,
@@ -633,6 +634,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             admit=access(ctx).kube.admit,
             terms=terms,
             disk=lambda number: self._disk(ctx, number),
+            seed=next((_told_to_prepare(pod, SEEDED) for pod in self._running(ctx, ctx.number or 0)), ""),
         )
 
     def _locate(self, ctx: ActionContext, number: int, name: str) -> Login:
@@ -731,9 +733,13 @@ def _preparation(pod: Obj) -> object:
 
 def _replaced_by(pod: Obj) -> str:
     """By which failover its instance had ceased to be the master when a pod was made; empty: it had not."""
+    return _told_to_prepare(pod, REPLACED)
+
+
+def _told_to_prepare(pod: Obj, variable: str) -> str:
     prepares = (each for each in pod["spec"].get("initContainers") or [] if each["name"] == PREPARE)
     variables = {each["name"]: each.get("value") for container in prepares for each in container.get("env") or []}
-    return variables.get(REPLACED) or ""
+    return variables.get(variable) or ""
 
 
 def _replica_user(ctx: ActionContext) -> str:

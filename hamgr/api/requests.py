@@ -203,11 +203,14 @@ class Constrained:
 
 @dataclass(frozen=True, slots=True)
 class Rest:
-    """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be. waiting: the starts that
-    have begun to wait for something outside since the last order."""
+    """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be. waiting: for what outside
+    the start of each resource waits; new: of those, which have begun to since the last order. failed: the starts since
+    then that have failed and were not made good, a sentence each."""
 
     doing: str
-    waiting: str = ""
+    waiting: Mapping[str, str] = field(default_factory=dict)
+    new: tuple[str, ...] = ()
+    failed: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,10 @@ USUAL_S = 300.0
 _LOOKS_EVERY_S = 0.5
 
 
+class StartFailed(CommandError):
+    """The cluster is at rest, and a start since the last order has failed."""
+
+
 def wait_option(function: F) -> F:
     """The option `--wait[=TIME]`; its value is seconds, None where it was not given."""
     option = click.option(
@@ -45,6 +49,8 @@ def wait(ctx: click.Context, timeout: float, output: str) -> int:
     store = open_store(target(ctx))
     try:
         until_rest(store, timeout)
+    except StartFailed as failure:  # at rest it is, and nothing was ordered here
+        click.echo(str(failure), err=True)
     finally:
         store.close()
     if output != TEXT:
@@ -55,18 +61,23 @@ def wait(ctx: click.Context, timeout: float, output: str) -> int:
 def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = True) -> None:
     """Ask the leader until nothing is under way; None: do not wait. Raises CommandError after so long, StoreError.
 
-    with_starts: also until the starts have got what they have begun to wait for, which is said once.
+    with_starts: also until the starts have got what they have begun to wait for, which is said once; and raises
+    StartFailed.
     """
     if timeout_s is None:
         return
-    deadline, told = time.monotonic() + timeout_s, ""
+    deadline, told, awaited = time.monotonic() + timeout_s, "", set[str]()
     while True:
         rest = ask_through(store, AskRest())
-        doing = rest.doing or (rest.waiting if with_starts else "")
+        awaited.update(rest.new if with_starts else ())  # and stay so, whatever others order meanwhile
+        waits = ", ".join(f"{name} waits: {why}" for name, why in rest.waiting.items() if name in awaited)
+        doing = rest.doing or waits
+        if not doing and rest.failed and with_starts:
+            raise StartFailed(f"{'; '.join(rest.failed)}; `hamgr status` says what runs")
         if not doing:
             return
-        if not rest.doing and doing != told:
-            told = doing
+        if waits not in ("", told):
+            told = waits
             click.echo(told, err=True)
         if time.monotonic() >= deadline:
             text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"

@@ -250,6 +250,7 @@ class LeaderSession:
         self._leadership.keep()
         if self._background.stamping.done:
             self._audit()
+            self._look_before_starts()
             self._leadership.keep()
             self._leader.advance()
         elif self._parts.cluster.configuration is not None:
@@ -281,6 +282,12 @@ class LeaderSession:
         except StoreError:
             raise
         except Exception:
+            log.exception("courtesy_failed")
+
+    def _look_before_starts(self) -> None:
+        try:
+            self._disk_care.look_before_starts()
+        except Exception:  # one odd object must not cost the leadership
             log.exception("courtesy_failed")
 
     def _audit(self) -> None:
@@ -335,14 +342,9 @@ class LeaderSession:
             if change.key.startswith(HOSTS):  # something is wrong with that machine, or no more
                 self._parts.executor.poke_node(change.key.removeprefix(HOSTS))
         if any(change.key == CONFIG for change in changes):
-            cluster = self._parts.cluster
-            before = None if cluster.configuration is None else cluster.configured
             self._configure(self._deps.store.read(CONFIG))
             self._parts.transitions.reschedule("the configuration has changed")
-            try:
-                self._disk_care.note_configuration(before)
-            except Exception:  # one odd object must not cost the leadership
-                log.exception("courtesy_failed")
+            self._disk_care.note_configuration()
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):
             self._requests.note()
 

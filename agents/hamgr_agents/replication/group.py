@@ -54,6 +54,7 @@ class Group:
     is lost or being fenced.
 
     locate(number): how that one is asked now; raises Away. disk(number): which disk it has; empty: not known.
+    seed: by which order the pod of this one has had its data replaced; empty: by none.
     """
 
     me: int
@@ -65,6 +66,7 @@ class Group:
     admit: Admit
     terms: Terms
     disk: Callable[[int], str] = lambda _number: ""
+    seed: str = ""
 
     def record(self) -> SetRecord:
         """As it is in etcd now. Raises ValueError."""

@@ -21,6 +21,7 @@ from hamgr_agents.replication.settings import INIT_FILE, at_start, server_argume
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
+SEEDED = "HAMGR_SEED"
 """Tells the former by which failover its instance ceased to be the master."""
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
@@ -106,7 +107,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
             {"name": "HAMGR_AT_START", "value": at_start(server.replica.user)},
             {"name": REPLACED, "value": instance.replaced},
-            {"name": "HAMGR_SEED", "value": instance.seed},
+            {"name": SEEDED, "value": instance.seed},
             {
                 "name": "HAMGR_DONORS",
                 "valueFrom": {"fieldRef": {"fieldPath": f"metadata.annotations['{ANNOTATION_DONORS}']"}},

@@ -273,13 +273,13 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         )
     if unapplied is not None:
         return Heard(group.names[number], unapplied.has, str(unapplied))
-    return Heard(group.names[number], seen.has(), _why_not(seen))
+    return Heard(group.names[number], seen.has(), _why_not(seen, record, number))
 
 
-def _why_not(seen: Seen) -> str:
+def _why_not(seen: Seen, record: SetRecord, number: int) -> str:
     if seen.replication is not None and seen.replication.broken:
         return f"its replication is broken: {seen.replication.trouble}"
-    return seen.why_no_copy()
+    return seen.why_no_copy(had_filter=number in record.incomplete)
 
 
 def check_successor(group: Group, number: int) -> None:
@@ -290,7 +290,8 @@ def check_successor(group: Group, number: int) -> None:
         why = f"it does not answer ({said(error)})"
     else:
         lag_s = group.terms.lag_s
-        why = _why_not(seen) or (f"it is more than {lag_s:g} s behind (max_lag)" if seen.behind_s() > lag_s else "")
+        lags = f"it is more than {lag_s:g} s behind (max_lag)" if seen.behind_s() > lag_s else ""
+        why = _why_not(seen, group.record(), number) or lags
     if why:
         raise Refused(f"{group.names[group.me]} goes on as the master, {group.name(number)} cannot take over: {why}")
 

@@ -44,6 +44,8 @@ class SetRecord:
     told: Mapping[int, int] = field(default_factory=dict)  # whom each replica was last told to follow
     anew: bool = False  # all disks of the set were deleted: the master begins with what its new one has
     disabled_events: frozenset[str] = frozenset()  # which only a master can tell from the others
+    incomplete: Mapping[int, str] = field(default_factory=dict)  # who was seen to leave rows out, and of which copy of
+    # the data: DISK@SEED, by which order that was made
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -61,7 +63,7 @@ class SetRecord:
         acknowledged something, until it turns out that it has not."""
         told, alone = dict.fromkeys(others, number), "what was on record of the set was older than its servers"
         found = SetRecord(number, self.term + 1, frozenset(told), alone, disks=self.disks, told=told)
-        return replace(found, disabled_events=self.disabled_events)._with(number, disk)
+        return self._carried_on(found, number)._with(number, disk)
 
     def promoted(
         self,
@@ -87,7 +89,20 @@ class SetRecord:
         told = {replica: master for replica, master in self.told.items() if replica != number}
         armed = frozenset(replica for replica, master in told.items() if master == number)
         found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
-        return replace(found, disabled_events=self.disabled_events)._with(number, disk)
+        return self._carried_on(found, number)._with(number, disk)
+
+    def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
+        """The record of another term, with what holds whoever is the master."""
+        incomplete = {n: copy for n, copy in self.incomplete.items() if n != master}
+        return replace(new, disabled_events=self.disabled_events, incomplete=incomplete)
+
+    def with_copy(self, number: int, disk: str, seed: str, *, filters: bool) -> SetRecord:
+        """After a look at a replica: one that has had a filter lacks rows until its data are another copy. seed: by
+        which order its pod has had them replaced; empty: by none."""
+        marked_disk, _, marked_seed = self.incomplete.get(number, "").rpartition("@")
+        is_another = seed not in ("", marked_seed) or (bool(disk and marked_disk) and disk != marked_disk)
+        kept = {n: copy for n, copy in self.incomplete.items() if n != number or not is_another}
+        return replace(self, incomplete=({number: f"{disk}@{seed}"} if filters else {}) | kept)
 
     def _missed(self, absent: int, state: Writers, new: str) -> str:
         """The first promotion that somebody has missed and of which something is left."""
@@ -141,6 +156,7 @@ class SetRecord:
             "disks": {str(n): uid for n, uid in sorted(self.disks.items())},
             "told": {str(n): master for n, master in sorted(self.told.items())},
             "disabled_events": sorted(self.disabled_events),
+            "incomplete": {str(n): copy for n, copy in sorted(self.incomplete.items())},
         }
 
 
@@ -167,6 +183,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},
             told={int(n): int(master) for n, master in (value.get("told") or {}).items()},
             disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),
+            incomplete={int(n): str(copy) for n, copy in (value.get("incomplete") or {}).items()},
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read: {error}") from error

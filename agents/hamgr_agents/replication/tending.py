@@ -250,6 +250,7 @@ def tend_replica(group: Group, since: Since) -> State:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
         return State("was the master, and takes no writes", "it takes no writes yet", fit=True)
+    record = _note_copy(group, record, seen)
     if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
@@ -288,6 +289,16 @@ def tend_replica(group: Group, since: Since) -> State:
         except NotYet as error:
             return State(str(error), str(error))
     return _state(group, record, seen, since, "")
+
+
+def _note_copy(group: Group, record: SetRecord, seen: Seen) -> SetRecord:
+    """A filter goes on record: a restart takes it off, and brings no row back."""
+    filters = seen.replication is not None and bool(seen.replication.filters)
+    if not filters and group.me not in record.incomplete:
+        return record
+    disk, seed = group.disk(group.me), group.seed
+    group.update(lambda now: now.with_copy(group.me, disk, seed, filters=filters))
+    return record.with_copy(group.me, disk, seed, filters=filters)
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:
@@ -378,7 +389,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         return State(master_trouble or "follows nobody yet", "it follows nobody")
     if now.broken:
         return State(f"replication stopped: {now.trouble}", "its replication has stopped", broken=True)
-    if own := seen.why_no_copy():
+    if own := seen.why_no_copy(had_filter=group.me in record.incomplete):
         return State(f"kept out: {own}", "it has diverged from the master", broken=True)
     receives = now.io == "Yes" and now.sql
     idle_s = since(f"{name} receives nothing", not receives)

@@ -65,10 +65,12 @@ class Seen:
         """Whether what it applies waits for a replica of its own: somebody has said START SLAVE after its start."""
         return self.waits and self.replication is not None and self.replication.sql
 
-    def why_no_copy(self) -> str:
+    def why_no_copy(self, *, had_filter: bool) -> str:
         """What one that follows has written itself, or leaves out, for people; empty: nothing."""
         if self.replication is not None and self.replication.filters:
             return f"it leaves rows out, by {' and '.join(self.replication.filters)}; `hamgr reseed` repairs it"
+        if had_filter:
+            return "it has had a filter, and may lack rows; `hamgr reseed` repairs it"
         return "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written}"
 
 

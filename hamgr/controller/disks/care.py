@@ -11,18 +11,18 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import base_of, number_of
-from hamgr.cib.model import Cib, Clone, Group, NvSet, Primitive, Resource, Started
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource, ResourceHistory
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.findings import Sharing
-from hamgr.controller.disks.pod_specs import claims_used, find_bars, pod_spec
+from hamgr.controller.disks.pod_specs import claims_used, find_bars
 from hamgr.controller.disks.workloads import Source, Workloads
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.tree import Configured, primitives
+from hamgr.controller.tree import primitives
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (
@@ -139,7 +139,8 @@ class DiskCare:
         self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
-        self._ran_by: dict[tuple[str, str], tuple[Started | None, Primitive]] = {}  # by instance and node
+        self._spared: set[tuple[str, str]] = set()  # instance and node: a bar would be there if it did not run
+        self._is_configured_anew = False
 
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
@@ -169,39 +170,32 @@ class DiskCare:
         self._settled = None if ordered else situation
         self._took_s = time.thread_time() - began
 
-    def note_configuration(self, before: Configured | None) -> None:
-        """Before the scheduler is asked about a new cluster file: its templates and claims may be for other nodes.
+    def note_configuration(self) -> None:
+        """The next start may be by another template or claim, which is for other nodes."""
+        self._is_configured_anew = True
 
-        What is restarted for that does not stay on its node for being there. The instances of a set do: they get a new
-        definition one after the other, and a bar would move them at once.
-        """
-        if self._cache is None or before is None:
-            return
-        for node in self._cluster_state.memberships:
-            for entry in self._cluster_state.state(node).resources:
-                old, key = before.primitives.get(entry.id), (entry.id, node)
-                if old is not None and number_of(entry.id) is None and not self._is_restarting(*key):
-                    self._ran_by[key] = entry.started, old
-        self._ran_by = {key: ran for key, ran in self._ran_by.items() if self._is_restarting(*key)}
-        self._look_at_bars(self._cluster.cib(), self._cache)
+    def look_before_starts(self) -> None:
+        """Before a round: see to the bars at once under a new cluster file, and when something has stopped on a node
+        that could have it only because it ran there."""
+        entries = (entry for name, node in self._spared for entry in self._entries(name, node))
+        is_due = self._is_configured_anew or not all(map(history.may_run, entries))
+        if is_due and self._cache is not None and self._cluster.configuration is not None:
+            self._is_configured_anew = False
+            self._look_at_bars(self._cluster.cib(), self._cache)
 
-    def _is_restarting(self, resource: str, node: str) -> bool:
-        """Whether what was started there last has another template or other claims than the cluster file says now."""
-        started, old = self._ran_by.get((resource, node), (None, None))
-        new, state = self._cluster.configured.primitives.get(resource), self._cluster_state.state(node)
-        if old is None or new is None or started is None or started != history.last_start(state, resource):
-            return False
-        workloads, agents = self._workloads.known(), self._cluster.agents
-        was, now = ((pod_spec(each, workloads), claims_used(each, workloads, agents)) for each in (old, new))
-        return was != now
+    def _entries(self, resource: str, node: str) -> list[ResourceHistory]:
+        return [entry for entry in self._cluster_state.state(node).resources if entry.id == resource]
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
         volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
         active = once(partial(running_on, cib, now=int(self._parts.now())))
+        self._spared.clear()
 
         def stays(resource: str, node: str) -> bool:
-            return resource in active(node) and not self._is_restarting(resource, node)
+            if resource in active(node):
+                self._spared.add((resource, node))
+            return resource in active(node)
 
         bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
         if bars != self._cluster_state.bars:

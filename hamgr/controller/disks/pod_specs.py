@@ -76,7 +76,7 @@ def find_bars(
     stays: Callable[[str, str], bool],
     agents: Agents,
 ) -> Bars:
-    """Which resource cannot be on which node, and why; one that runs there, and goes on, can.
+    """Which resource cannot be on which node, and why; one that runs there can.
 
     nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. stays: whether a resource
     does so on a node; asked only where something speaks against that.

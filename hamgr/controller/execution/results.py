@@ -156,7 +156,8 @@ class OperationResults:
             gone = dict.fromkeys(attributes_of(result.op.name))
             self._cluster_state.update(result.op.node, lambda state: history.set_attributes(state, gone))
         if result.op.task == "start":
-            self._waiting.end(result.op.name)
+            failure = f"the start of {result.op.name} on {result.op.node} has failed: {result.reason}"
+            self._waiting.end(result.op.name, failure if failed else "")
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
         if failed:

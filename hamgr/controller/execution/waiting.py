@@ -45,6 +45,8 @@ class Waiting:
         self._waits: dict[str, _Wait] = {}
         self._forgotten: dict[tuple[str, str], float] = {}  # resource and what it has waited for: since when
         self._forgotten_at = self._ordered_at = float("-inf")
+        self.failed: dict[str, str] = {}
+        """The resources whose last start has failed since the last order, and how."""
         self.is_in_doubt = False
         """Whether something was ordered since it was seen that all of them are wanted."""
 
@@ -63,29 +65,30 @@ class Waiting:
         self.is_in_doubt = self.is_in_doubt or decided_at < self._ordered_at
         return known is None or known.why != why
 
-    def end(self, resource: str) -> None:
-        """The resource has started, or its start has failed by itself."""
+    def end(self, resource: str, failure: str = "") -> None:
+        """The resource has started, or its start has failed by itself, as that sentence says."""
         self._waits.pop(resource, None)
+        self.failed = {name: why for name, why in (self.failed | {resource: failure}).items() if why}
 
     def forget(self) -> None:
         """Everything may be tried again at once: the configuration is another one, or an operator has asked for it."""
         self._forgotten = {(name, wait.why): wait.since for name, wait in self._waits.items()}
         self._waits.clear()
-        self._forgotten_at = self._ordered_at = self._clock()
+        self._forgotten_at = self._clock()
+        self.note_order()
 
     def note_order(self) -> None:
         """An operator has ordered something."""
-        self._ordered_at, self.is_in_doubt = self._clock(), bool(self._waits)
+        self._ordered_at, self.is_in_doubt, self.failed = self._clock(), bool(self._waits), {}
 
     def keep(self, wanted: Collection[str]) -> None:
         """Only those wait that would be started if they did not."""
         self._waits = {name: wait for name, wait in self._waits.items() if name in wanted}
         self.is_in_doubt = False
 
-    def news(self) -> list[str]:
-        """What has begun to wait since the last order, in a phrase each: so long, that order is not carried out."""
-        new = (wait for wait in self._waits.values() if wait.since >= self._ordered_at and not wait.lifted)
-        return [f"{wait.op.name} waits: {wait.why}" for wait in new]
+    def news(self) -> tuple[str, ...]:
+        """What has begun to wait since the last order: so long, that order is not carried out."""
+        return tuple(name for name, wait in self._waits.items() if wait.since >= self._ordered_at)
 
     def wake(self) -> None:
         """An object of an `AWAITED` kind has changed: it may be the one that was missing."""

@@ -353,6 +353,8 @@ class RequestHandlers:
                 if not order.resource or wanted & {resource, base_of(resource)}:
                     self._start_records.forget(node, resource)
                     cleaned.append(f"{resource} on {node}")
+        if not (order.resource or order.node):
+            self._cluster_state.note_cleanup(self._now())
         self._fences.note_change(self._now())
         self._waiting.forget()
         self._transitions.reschedule(f"{by} cleaned up")
@@ -448,7 +450,8 @@ class RequestHandlers:
 
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
         fenced = [record.target.node for record in self._fences.running]
-        return api.Rest(doing(self._transitions, fenced), ", ".join(self._waiting.news()))
+        waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
+        return api.Rest(doing(self._transitions, fenced), waiting, self._waiting.news(), tuple(failed))
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

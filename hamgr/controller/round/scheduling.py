@@ -10,12 +10,12 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.controller.apart import NotYet
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
-from hamgr.controller.transition.beside import Busy, as_being_started, beside, busy_with
+from hamgr.controller.transition.beside import Busy, as_being_started, beside, bound_to_unprobed, busy_with
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.disk_order import extra_edges
@@ -194,7 +194,9 @@ class Scheduling:
 
     def _begin(self, transition: Transition, busy: Busy, limits: Limits, why: str) -> TransitionRun | None:
         then, transition = "", self._ordered(transition)  # first: what is put off has to keep others waiting
-        walked = probes_first(transition)
+        reachable = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
+        in_doubt = bound_to_unprobed(map(self._cluster_state.state, reachable), self._cluster.configured)
+        walked = probes_first(transition, in_doubt)
         if walked is not transition:
             then = "what runs where is known"
         elif len((walked := promotions_first(transition, self._refusals.pending)).actions) < len(transition.actions):

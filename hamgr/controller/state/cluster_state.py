@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from math import ceil
 from operator import is_
 from typing import Any, TypeGuard
 
@@ -114,6 +115,7 @@ class ClusterState:
         self._config_owner = ""
         self._call_id = 0
         self._transition = 0
+        self.cleaned_at = 0  # seconds since the epoch: when an operator has last cleaned up everything
         self._assembled: dict[bool, tuple[tuple[object, ...], Cib]] = {}  # ruled: of what, and the outcome
 
     def load(self, snapshot: Snapshot) -> None:
@@ -123,7 +125,7 @@ class ClusterState:
         for key, value in sorted(snapshot.values.items()):
             try:
                 if key == META:
-                    self._load_meta(value["call_id"], value["transition"])
+                    self._load_meta(value["call_id"], value["transition"], value.get("cleaned_at", 0))
                 elif key == OVERRIDES:
                     self._overrides = Overrides.from_json(value)
                 elif key == NODE_RULES:
@@ -142,10 +144,10 @@ class ClusterState:
                 log.error("recorded_state_unreadable", key=key, error=str(error))
                 self.unusable[key] = str(error)
 
-    def _load_meta(self, call_id: object, transition: object) -> None:
-        if not (_is_counter(call_id) and _is_counter(transition)):
-            raise ValueError("call_id and transition are no counters")
-        self._call_id, self._transition = call_id, transition
+    def _load_meta(self, call_id: object, transition: object, cleaned_at: object) -> None:
+        if not (_is_counter(call_id) and _is_counter(transition) and _is_counter(cleaned_at)):
+            raise ValueError("call_id and transition are no counters, or cleaned_at is no time")
+        self._call_id, self._transition, self.cleaned_at = call_id, transition, cleaned_at
 
     def _load_node(self, node: str, value: Mapping[str, Any]) -> None:
         cluster_state = checked(history.from_json({**value, "name": node}))
@@ -268,6 +270,11 @@ class ClusterState:
         self._write_meta()
         return self._call_id
 
+    def note_cleanup(self, now: float) -> None:
+        """An operator has had all failures forgotten. now: seconds since the epoch."""
+        self.cleaned_at = ceil(now)
+        self._write_meta()
+
     def next_transition(self) -> int:
         self._transition += 1
         self._write_meta()
@@ -360,7 +367,9 @@ class ClusterState:
         self._journal.put(NODES + node, {**plain, **beside, "configured": dict(self.configured(node))})
 
     def _write_meta(self) -> None:
-        self._journal.put(META, {"call_id": self._call_id, "transition": self._transition})
+        self._journal.put(
+            META, {"call_id": self._call_id, "transition": self._transition, "cleaned_at": self.cleaned_at}
+        )
 
 
 class _NoJournal(WriteQueue):

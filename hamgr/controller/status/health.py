@@ -166,7 +166,7 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding]:
             yield Finding(
                 "fence-failed",
                 f"the last fence of {target} has failed, though nothing waits for it now: `hamgr fence history "
-                f"{target}` says what would fail the next time, too",
+                f"{target}` says what would fail the next time, too; `hamgr cleanup` forgets it",
                 node=_node_of(target),
             )
 

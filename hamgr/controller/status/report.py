@@ -15,7 +15,7 @@ from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict
 from hamgr.controller.apart import Submit
 from hamgr.controller.leader import Leader
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import SHARED, WAITS
 from hamgr.controller.status.draft import Draft, time_text
@@ -23,6 +23,7 @@ from hamgr.controller.status.health import Insight, Lasting, Patience, assess, n
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.progress import progress
 from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
 from hamgr.kube import nodes as kube_nodes
 from hamgr.kube.cache import Cache
@@ -214,12 +215,19 @@ class Reporter:
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
             revision=number if type(number := self._applied.get("revision")) is int else 0,
-            fencing=tuple(as_status(record) for record in self._fences.records[:_FENCES_SHOWN]),
+            fencing=tuple(
+                as_status(record) for record in self._fences.records[:_FENCES_SHOWN] if self._is_shown(record)
+            ),
             transition=self._transition(),
             nodes=tuple(map(self._node, self._cluster.nodes)),
             notices=tuple(self._unseen_disks()),
             findings=tuple(self._noticed()),
         )
+
+    def _is_shown(self, record: FenceRecord) -> bool:
+        """Not a failed one that was cleaned up, once its node is back; the history keeps it."""
+        is_cleaned = record.outcome is Outcome.FAILED and record.ended_at <= self._cluster_state.cleaned_at
+        return not (is_cleaned and self._cluster_state.membership(record.target.node) in UP)
 
     def _sight(self) -> Iterator[Lasting]:
         """That nobody could fail over now: what runs serves on, but its leader does not see Kubernetes."""

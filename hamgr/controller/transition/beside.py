@@ -95,6 +95,13 @@ def busy_with(
     return Busy(adding, frozenset(concerned).union(*together), disks, frozenset(fenced))
 
 
+def bound_to_unprobed(states: Iterable[NodeState], configured: Configured) -> set[str]:
+    """What belongs with an instance that ran until its history was dropped, by configured ids."""
+    entries = (entry for state in states for entry in state.resources)
+    unprobed = {base_of(entry.id) for entry in entries if not entry.ops and history.is_unsure(entry)}
+    return set().union(*(bound for bound in _bound_together(configured.cib) if bound & unprobed)) if unprobed else set()
+
+
 def beside(transition: Transition, busy: Busy) -> Transition:
     """The transition without what has to wait for something that is under way; the same object where nothing has to."""
     concerned = {action.id for action in transition.actions if busy.concerns(action)}

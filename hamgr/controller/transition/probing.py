@@ -7,19 +7,28 @@ restart), so that such a plan is not made. Pure: transition in, transition out.
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
+from hamgr.cib.instances import base_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
-def probes_first(transition: Transition) -> Transition:
+def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Transition:
     """The transition without what has to wait for its probes; the same object where nothing real does.
 
     A transition in which a fence waits for a probe is left as it is: no fence is put off.
+
+    in_doubt: the resources, by their configured ids, that are bound to one which may well run and has yet to be found.
+    The scheduler takes that one for stopped, and would stop these for it.
     """
     probes = {action.id for action in transition.actions if is_probe(action)}
-    behind = with_what_waits(transition.edges, probes) - probes
+    ends = (
+        a for a in transition.actions if probes and a.task in ("stop", "demote") and base_of(a.resource) in in_doubt
+    )
+    rash = {action.id for action in ends if probes.isdisjoint(with_what_waits(transition.edges, [action.id]))}
+    behind = with_what_waits(transition.edges, probes | rash) - probes
     put_off = [action for action in transition.actions if action.id in behind]
     real = [action for action in put_off if action.kind != "pseudo"]
     if not real or any(action.task == "stonith" for action in real):

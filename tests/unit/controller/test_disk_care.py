@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+import pytest
 from fixtures.leader_world import Told, World, cluster_file
 
+from hamgr.cib import history
 from hamgr.controller.disks.care import DiskCare
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.nodes.membership import MembershipState
@@ -150,7 +152,8 @@ def test_a_zone_becomes_a_rule_by_which_the_resource_is_placed() -> None:
     assert world.where("db") == ["n3"]
 
 
-def test_a_new_template_for_other_nodes_is_not_tried_where_the_old_one_runs() -> None:
+@pytest.mark.parametrize("change", ["template", "labels"])
+def test_a_restart_is_not_tried_on_a_node_that_had_the_resource_only_because_it_ran_there(change: str) -> None:
     def in_zone(zone: str) -> str:
         spec = f"nodeSelector: {{zone: {zone}}}, containers: [{{name: db, image: db}}]"
         return FILE.replace('image: "db:1", claim: data, mount_path: /data', f"template: {{{spec}}}")
@@ -158,17 +161,20 @@ def test_a_new_template_for_other_nodes_is_not_tried_where_the_old_one_runs() ->
     objects = Objects()
     world = World.at_rest(in_zone("a"), cache=objects)
     care = care_of(world, objects)
-    objects.zones["n1"] = "c"
-    before = world.cluster.configured
-    world.apply(in_zone("a").replace("agent: pod, params: {", "agent: pod, params: {restart_grace: 3s, "))
-    care.note_configuration(before)
-    world.settle()
-    assert world.where("db") == ["n1"], "another label alone moves nothing"
-    world.apply(in_zone("b"))
-    care.note_configuration(before)
-    care.advance()
-    world.executor.in_flight.clear()
-    world.until(lambda: world.ops("start", "db") != [])
+    if change == "template":
+        world.apply(in_zone("b"))
+    else:  # it stays until it is restarted for another reason
+        objects.zones |= {"n1": "c", "n2": "c", "n3": "a"}
+        world.cluster_state.update("n1", lambda state: history.outdated(state, "db"))
+        world.transitions.reschedule("a restart")
+    care.note_configuration()
+    for _ in range(20):
+        care.look_before_starts()
+        world.advance()
+        if world.ops("start", "db"):
+            break
+        for op in list(world.executor.in_flight):
+            world.end(op)
     assert [op.node for op in world.ops("start", "db")] == ["n3"]
 
 

@@ -1034,3 +1034,24 @@ def test_an_order_is_judged_by_a_promotion_that_has_just_ended(slow: bool) -> No
     handlers.prepare(request)
     with pytest.raises(Refusal, match="is the promoted one"):
         handlers.carry_out(request)
+
+
+def test_a_refresh_does_not_stop_what_goes_with_a_master_whose_probe_is_the_last_to_end() -> None:
+    with_master = """\
+  - {id: writes, agent: dummy}
+constraints:
+  - colocation: {resource: writes, with: set, with-role: Promoted}
+  - order: {first: set, first-action: promote, then: writes, then-action: start}
+"""
+    world = SetWorld(text=TEXT + with_master)
+    world.settle()
+    master, told = promoted_in(world), len(world.told)
+    refresh = Request("1", "cleanup", {"everything": True}, "root@n1", 0.0)
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(refresh)
+    for _ in range(10):
+        world.advance()
+        for op in [op for op in world.executor.in_flight if op.name != master]:
+            assert op.task == "monitor"
+            world.end(op)
+    world.settle()
+    assert not [text for code, text in world.told[told:] if code == "decision" and "fencing" not in text]

@@ -10,8 +10,10 @@ from fixtures.leader_world import World, published_by, reporter_of
 
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.controller.nodes.membership import MembershipState
+from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.host import HostView
+from hamgr.store.requests import Request
 from hamgr.store.values import Change, Entry
 
 
@@ -149,3 +151,20 @@ def test_a_hamgrd_that_cannot_look_at_its_disks_is_a_notice_and_no_warning() -> 
     assert [(notice.code, notice.node) for notice in after.notices] == [("disks-unseen", "n2")]
     assert "Permission denied" in after.notices[0].text
     assert after.findings == before.findings
+
+
+def test_a_cleanup_has_a_failed_fence_forgotten_once_its_node_is_back() -> None:
+    """The warning stayed until a healthy node was fenced for it."""
+    world, host = World.serving()
+    world.lose(host)
+    world.until(lambda: bool(world.fencer.running))
+    world.refusals[host] = "most-nodes-bad"
+    world.fenced(next(iter(world.fencer.running.values())), succeeded=False)
+    world.advance()
+    cleanup = Request("1", "cleanup", {}, "root@n1", 0.0)
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(cleanup)
+    assert [fence.outcome for fence in document(world).fencing] == ["failed"]
+    world.join(host)
+    world.settle()
+    world.lead()
+    assert document(world).fencing == ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from fixtures.leader_world import NODES, World
 
 from hamgr.cib import history
@@ -161,22 +162,22 @@ def test_what_is_not_wanted_any_more_waits_for_nothing() -> None:
     world.until(lambda: world.ops("start", "db") != [])
     waits(world, world.ops("start", "db")[0])
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": f"db waits: {WHY}"}
+    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": ["db"], "failed": []}
 
 
 def test_an_order_is_not_kept_waiting_by_a_start_that_has_waited_before_it() -> None:
     world = waiting()
-    assert order(world, "rest")["waiting"] == f"db waits: {WHY}"
+    assert order(world, "rest")["new"] == ["db"]
     order(world, "standby", node=next(node for node in NODES if node not in world.where("disk")), on=True)
     world.advance()
     assert world.ops("start", "db") == [], "a start in vain may have others stopped"
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": ""}
+    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": []}
     order(world, "cleanup")
     world.until(lambda: world.ops("start", "db") != [])
     waits(world, world.ops("start", "db")[0])
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": ""}
+    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": []}
     assert [rule.why for rule in world.cluster_state.rules] == [WHY]
 
 
@@ -219,3 +220,14 @@ def test_a_restart_that_is_ordered_during_a_stop_outlasts_its_being_put_off() ->
     world.end(world.ops("stop", "db")[0], 1, ExecStatus.NOT_CONNECTED)
     world.advance()
     assert world.ops("stop", "db") != []
+
+
+@pytest.mark.parametrize(("rc", "failures"), [(Ocf.ERR_GENERIC, 0), (Ocf.ERR_CONFIGURED, 1)])
+def test_who_waits_hears_of_a_start_that_has_failed_unless_another_node_has_done_better(rc: Ocf, failures: int) -> None:
+    world = World()
+    world.until(lambda: world.ops("start", "db") != [])
+    world.end(world.ops("start", "db")[0], rc)
+    world.settle()
+    assert str(order(world, "rest")["failed"]).count("the start of db on") == failures
+    order(world, "maintenance", on=True)
+    assert order(world, "rest")["failed"] == []

@@ -14,6 +14,7 @@ from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.instance_pod import PREPARE
+from hamgr_agents.replication.record import SetRecord, from_json
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
@@ -271,3 +272,15 @@ def test_each_set_has_an_account_of_its_own_for_its_replicas() -> None:
     elsewhere = replace(ctx, params={**ctx.params, "namespace": "staging"})
     sets = (ctx, elsewhere, replace(ctx, resource="other"), replace(ctx, cluster="other"))
     assert len({mariadb_replicated._replica_user(each) for each in (*sets, replace(ctx, instance="db:0"))}) == len(sets)
+
+
+@pytest.mark.parametrize(
+    ("disk", "seed", "lacks_rows"),
+    [("a", "first", True), ("a", "", True), ("", "", True), ("a", "second", False), ("b", "", False)],
+)
+def test_a_replica_that_has_had_a_filter_lacks_rows_until_it_has_another_copy(
+    disk: str, seed: str, lacks_rows: bool
+) -> None:
+    marked = from_json(SetRecord(master=0).with_copy(1, "a", "first", filters=True).promoted(2, "").to_json())
+    assert (1 in marked.with_copy(1, disk, seed, filters=False).incomplete) is lacks_rows
+    assert marked.promoted(1, "").incomplete == {}, "somebody has accepted the loss"
