@@ -44,8 +44,8 @@ class SetRecord:
     told: Mapping[int, int] = field(default_factory=dict)  # whom each replica was last told to follow
     anew: bool = False  # all disks of the set were deleted: the master begins with what its new one has
     disabled_events: frozenset[str] = frozenset()  # which only a master can tell from the others
-    incomplete: Mapping[int, str] = field(default_factory=dict)  # who was seen to leave rows out, and of which copy of
-    # the data: DISK@SEED, by which order that was made
+    incomplete: Mapping[int, tuple[str, str]] = field(default_factory=dict)  # who was seen to leave rows out, and of
+    # which copy of the data: its disk, and by which order it was made
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -99,10 +99,10 @@ class SetRecord:
     def with_copy(self, number: int, disk: str, seed: str, *, filters: bool) -> SetRecord:
         """After a look at a replica: one that has had a filter lacks rows until its data are another copy. seed: by
         which order its pod has had them replaced; empty: by none."""
-        marked_disk, _, marked_seed = self.incomplete.get(number, "").rpartition("@")
+        marked_disk, marked_seed = self.incomplete.get(number, ("", ""))
         is_another = seed not in ("", marked_seed) or (bool(disk and marked_disk) and disk != marked_disk)
         kept = {n: copy for n, copy in self.incomplete.items() if n != number or not is_another}
-        return replace(self, incomplete=({number: f"{disk}@{seed}"} if filters else {}) | kept)
+        return replace(self, incomplete=({number: (disk, seed)} if filters else {}) | kept)
 
     def _missed(self, absent: int, state: Writers, new: str) -> str:
         """The first promotion that somebody has missed and of which something is left."""
@@ -156,7 +156,7 @@ class SetRecord:
             "disks": {str(n): uid for n, uid in sorted(self.disks.items())},
             "told": {str(n): master for n, master in sorted(self.told.items())},
             "disabled_events": sorted(self.disabled_events),
-            "incomplete": {str(n): copy for n, copy in sorted(self.incomplete.items())},
+            "incomplete": {str(n): list(copy) for n, copy in sorted(self.incomplete.items())},
         }
 
 
@@ -183,7 +183,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},
             told={int(n): int(master) for n, master in (value.get("told") or {}).items()},
             disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),
-            incomplete={int(n): str(copy) for n, copy in (value.get("incomplete") or {}).items()},
+            incomplete={int(n): (str(d), str(s)) for n, (d, s) in (value.get("incomplete") or {}).items()},
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read: {error}") from error

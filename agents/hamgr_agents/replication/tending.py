@@ -250,7 +250,10 @@ def tend_replica(group: Group, since: Since) -> State:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
         return State("was the master, and takes no writes", "it takes no writes yet", fit=True)
-    record = _note_copy(group, record, seen)
+    if _is_incomplete(group, record, seen):
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            stop_receiving(session)  # or it would count as the second copy
+        return State(f"kept out: {seen.why_no_copy(had_filter=True)}", "it may lack rows", broken=True)
     if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
@@ -291,14 +294,14 @@ def tend_replica(group: Group, since: Since) -> State:
     return _state(group, record, seen, since, "")
 
 
-def _note_copy(group: Group, record: SetRecord, seen: Seen) -> SetRecord:
-    """A filter goes on record: a restart takes it off, and brings no row back."""
+def _is_incomplete(group: Group, record: SetRecord, seen: Seen) -> bool:
+    """Whether its data were ever seen with a filter. That goes on record: a restart takes the filter off, and brings no
+    row back."""
     filters = seen.replication is not None and bool(seen.replication.filters)
     if not filters and group.me not in record.incomplete:
-        return record
-    disk, seed = group.disk(group.me), group.seed
-    group.update(lambda now: now.with_copy(group.me, disk, seed, filters=filters))
-    return record.with_copy(group.me, disk, seed, filters=filters)
+        return False
+    disk = group.disk(group.me)
+    return group.me in group.update(lambda now: now.with_copy(group.me, disk, group.seed, filters=filters)).incomplete
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:
@@ -389,7 +392,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         return State(master_trouble or "follows nobody yet", "it follows nobody")
     if now.broken:
         return State(f"replication stopped: {now.trouble}", "its replication has stopped", broken=True)
-    if own := seen.why_no_copy(had_filter=group.me in record.incomplete):
+    if own := seen.why_no_copy(had_filter=False):
         return State(f"kept out: {own}", "it has diverged from the master", broken=True)
     receives = now.io == "Yes" and now.sql
     idle_s = since(f"{name} receives nothing", not receives)

@@ -155,9 +155,9 @@ class OperationResults:
         if not failed and result.op.task == "stop":
             gone = dict.fromkeys(attributes_of(result.op.name))
             self._cluster_state.update(result.op.node, lambda state: history.set_attributes(state, gone))
-        if result.op.task == "start":
+        if result.op.task == "start" and run is not None:
             failure = f"the start of {result.op.name} on {result.op.node} has failed: {result.reason}"
-            self._waiting.end(result.op.name, failure if failed else "")
+            self._waiting.end(result.op.name, failure if failed else "", run.began)
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
         if failed:

@@ -65,10 +65,13 @@ class Waiting:
         self.is_in_doubt = self.is_in_doubt or decided_at < self._ordered_at
         return known is None or known.why != why
 
-    def end(self, resource: str, failure: str = "") -> None:
-        """The resource has started, or its start has failed by itself, as that sentence says."""
+    def end(self, resource: str, failure: str, decided_at: float) -> None:
+        """The resource has started, or its start has failed by itself, as that sentence says. decided_at: as in
+        `begin`."""
         self._waits.pop(resource, None)
-        self.failed = {name: why for name, why in (self.failed | {resource: failure}).items() if why}
+        self.failed.pop(resource, None)
+        if failure and decided_at >= self._ordered_at:
+            self.failed[resource] = failure
 
     def forget(self) -> None:
         """Everything may be tried again at once: the configuration is another one, or an operator has asked for it."""

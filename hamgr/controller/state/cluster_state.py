@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from math import ceil
 from operator import is_
 from typing import Any, TypeGuard
 
@@ -115,7 +114,7 @@ class ClusterState:
         self._config_owner = ""
         self._call_id = 0
         self._transition = 0
-        self.cleaned_at = 0  # seconds since the epoch: when an operator has last cleaned up everything
+        self.cleaned_at = 0  # milliseconds since the epoch: when an operator has last cleaned up everything
         self._assembled: dict[bool, tuple[tuple[object, ...], Cib]] = {}  # ruled: of what, and the outcome
 
     def load(self, snapshot: Snapshot) -> None:
@@ -272,7 +271,7 @@ class ClusterState:
 
     def note_cleanup(self, now: float) -> None:
         """An operator has had all failures forgotten. now: seconds since the epoch."""
-        self.cleaned_at = ceil(now)
+        self.cleaned_at = int(now * 1000)
         self._write_meta()
 
     def next_transition(self) -> int:

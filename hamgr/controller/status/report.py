@@ -226,7 +226,7 @@ class Reporter:
 
     def _is_shown(self, record: FenceRecord) -> bool:
         """Not a failed one that was cleaned up, once its node is back; the history keeps it."""
-        is_cleaned = record.outcome is Outcome.FAILED and record.ended_at <= self._cluster_state.cleaned_at
+        is_cleaned = record.outcome is Outcome.FAILED and record.ended_at * 1000 < self._cluster_state.cleaned_at
         return not (is_cleaned and self._cluster_state.membership(record.target.node) in UP)
 
     def _sight(self) -> Iterator[Lasting]:

@@ -24,9 +24,8 @@ def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Tran
     The scheduler takes that one for stopped, and would stop these for it.
     """
     probes = {action.id for action in transition.actions if is_probe(action)}
-    ends = (
-        a for a in transition.actions if probes and a.task in ("stop", "demote") and base_of(a.resource) in in_doubt
-    )
+    bound = [action for action in transition.actions if action.kind == "rsc" and base_of(action.resource) in in_doubt]
+    ends = [action for action in bound if action.task in ("stop", "demote")] if any(map(is_probe, bound)) else []
     rash = {action.id for action in ends if probes.isdisjoint(with_what_waits(transition.edges, [action.id]))}
     behind = with_what_waits(transition.edges, probes | rash) - probes
     put_off = [action for action in transition.actions if action.id in behind]

@@ -55,6 +55,7 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
     state = made.tend(1)
     assert isinstance(state, State)
     assert (state.broken, "by replicate_wild_ignore_table" in state.told) == (True, True)
+    assert not made.look(1).acknowledges
     made.databases[1].sql("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE")
     assert "it has had a filter" in str(made.tend(1))
     with pytest.raises(Refused, match="it has had a filter"):

@@ -276,11 +276,11 @@ def test_each_set_has_an_account_of_its_own_for_its_replicas() -> None:
 
 @pytest.mark.parametrize(
     ("disk", "seed", "lacks_rows"),
-    [("a", "first", True), ("a", "", True), ("", "", True), ("a", "second", False), ("b", "", False)],
+    [("a", "root@n1 1", True), ("a", "", True), ("", "", True), ("a", "root@n1 2", False), ("b", "", False)],
 )
 def test_a_replica_that_has_had_a_filter_lacks_rows_until_it_has_another_copy(
     disk: str, seed: str, lacks_rows: bool
 ) -> None:
-    marked = from_json(SetRecord(master=0).with_copy(1, "a", "first", filters=True).promoted(2, "").to_json())
+    marked = from_json(SetRecord(master=0).with_copy(1, "a", "root@n1 1", filters=True).promoted(2, "").to_json())
     assert (1 in marked.with_copy(1, disk, seed, filters=False).incomplete) is lacks_rows
     assert marked.promoted(1, "").incomplete == {}, "somebody has accepted the loss"
