@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from hamgr_sandbox import kvapp
@@ -35,7 +37,7 @@ from hamgr_sandbox.campaign.checkers import (
     Written,
     judge,
 )
-from hamgr_sandbox.campaign.evidence import on_record
+from hamgr_sandbox.campaign.evidence import has_released_all, on_record
 from hamgr_sandbox.campaign.onlooker import Stretch
 from hamgr_sandbox.campaign.schedule import Fault, Kind
 
@@ -356,3 +358,24 @@ def test_a_promised_row_that_is_not_there_or_is_another_one_is_lost() -> None:
 def test_nobody_is_promoted_while_the_former_master_may_write(before: OnRecord, found: list[str]) -> None:
     intent = Intent(9, "db:1", "n2", (before,), "promote")
     assert rules(Evidence(CRASH, kvapp.Audit(), intents=[intent])) == found
+
+
+@pytest.mark.parametrize(
+    ("outcome", "settled", "counts"),
+    [
+        (Outcome.PENDING, "1", True),
+        (Outcome.SUCCEEDED, "1", True),
+        (Outcome.SUCCEEDED, "2", False),
+        (Outcome.SUCCEEDED, "3", False),
+        (Outcome.FAILED, "1", False),
+    ],
+)
+def test_the_proofs_of_a_fence_count_until_it_is_on_its_nodes_record(
+    outcome: Outcome, settled: str, counts: bool
+) -> None:
+    disk = SimpleNamespace(pv="pv", subject="pv", users=("default/kv-n1",))
+    fence: Any = SimpleNamespace(
+        id="2", target=SimpleNamespace(node="n1"), outcome=outcome, released=[disk], volumes=[disk]
+    )
+    assert has_released_all("n1", {"fence": settled}, [fence]) is counts
+    assert not has_released_all("n2", {}, [fence])

@@ -123,8 +123,8 @@ class EvidenceCollector:
         states, histories = self._on_record(revision)
         others = [each for each in states if each != node]
         found = (on_record(other, states[other], histories.get((other, resource))) for other in others)
-        fences = (read_record(kept.value) for kept in self._harness.past.read(FENCES, revision))
-        released = {record.target.node for record in fences if has_released_all(record)}
+        fences = [read_record(kept.value) for kept in self._harness.past.read(FENCES, revision)]
+        released = {each for each in others if has_released_all(each, states[each], fences)}
         return tuple(replace(each, released=each.node in released) for each in found)
 
     def _beside(self, revision: int, instance: str) -> tuple[OnRecord, ...]:
@@ -223,8 +223,13 @@ def _seconds(at: str) -> float:
     return datetime.fromisoformat(at).timestamp()
 
 
-def has_released_all(record: FenceRecord) -> bool:
-    """Whether a fence that goes on has a proof for each disk that a pod on its node used."""
-    proved = {proof.subject for proof in record.released}
-    used = {volume.pv for volume in record.volumes if volume.users}
-    return record.outcome is Outcome.PENDING and bool(proved) and used <= proved
+def has_released_all(node: str, state: Mapping[str, Any], fences: Iterable[FenceRecord]) -> bool:
+    """Whether a fence has a proof for each disk that a pod on the node used: one that goes on, or has succeeded a
+    moment before the leader has that on the node's record."""
+    for record in (each for each in fences if each.target.node == node):
+        is_new = record.outcome is Outcome.SUCCEEDED and record.id > str(state.get("fence", ""))  # ids are by time
+        proved = {proof.subject for proof in record.released}
+        used = {volume.pv for volume in record.volumes if volume.users}
+        if (record.outcome is Outcome.PENDING or is_new) and proved and used <= proved:
+            return True
+    return False
