@@ -21,8 +21,8 @@ from hamgr_agents.replication.settings import INIT_FILE, at_start, server_argume
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
-SEEDED = "HAMGR_SEED"
 """Tells the former by which failover its instance ceased to be the master."""
+SEEDED = "HAMGR_SEED"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
 _SCRIPTS = Path(__file__).parent
