@@ -196,21 +196,25 @@ def settle(
     step: Callable[[], ActionResult | Due | str],
     watched: Callable[[], object],
     pause_s: float = _REREAD_S,
+    *,
+    by_watch: Callable[[], ActionResult | Due | str | None] = lambda: None,
 ) -> ActionResult:
     """Call ``step`` now, whenever ``watched()`` changes in the cache, and every ``pause_s``, until it has a result.
 
     A text from ``step`` says what it still waits for, a `Due` also when to look again. An API server that does not
     answer, or an object that changed under our hands, is waited for as well: an outage of some seconds must not make a
     stop fail, and with it the node.
+    by_watch: a step that goes by the cache, in place of one that a change there has brought about; None: it cannot. The
+    steps that time brings are there for a watch that is late.
     Whether the action is over, called off or out of time, is asked before each step: what comes after that is for
     whoever leads then. Raises ActionTimeout with the last text, KubeError for what waiting does not cure.
     """
     cache = access(ctx).cache
-    reason, conflicts = "it had not begun", 0
+    reason, conflicts, is_news = "it had not begun", 0, False
     while not ctx.over():
         before = watched()
         try:
-            outcome = step()
+            outcome = (by_watch() if is_news else None) or step()
         except Conflict as error:  # judged on what is not so any more: read it anew, at once
             outcome = Due(error.message, doubled(_REJUDGE_S, conflicts, _RETRY_S))
             conflicts += 1
@@ -223,7 +227,7 @@ def settle(
         ctx.held_up(reason if due.outside else "")
         if ctx.over():
             break
-        cache.wait_for(partial(_moved, watched, before), min(due.in_s, ctx.left_s()), ctx.cancelled)
+        is_news = bool(cache.wait_for(partial(_moved, watched, before), min(due.in_s, ctx.left_s()), ctx.cancelled))
     raise ActionTimeout(reason)
 
 

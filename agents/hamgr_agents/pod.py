@@ -115,6 +115,7 @@ _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
 _KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
 _AFTER_GRACE_S = 15.0  # of a stop's time, for a SIGKILL and the kubelet's word on it
 _UNCONFIRMED = "removed without its kubelet's confirmation"
+_ON_ITS_WAY = (PodState.STARTING, PodState.UNREADY, PodState.READY)
 _SOURCES = ("template", "template_from", "image")  # what a pod is made from: one of them
 
 PARAMETERS = (
@@ -174,7 +175,8 @@ class _Begun:
     """What a start has come to. made: UIDs of the pods that it has created. full: which disk is, for a pod that had to
     go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
     last_resort: the node was chosen though its kubelet does not work, so no other can have it. displaced: the
-    standby that it has sent away for its room, until that is gone; room_by: when it gives that up."""
+    standby that it has sent away for its room, until that is gone; room_by: when it gives that up. taken: the UID of
+    the pod whose readiness is all that is left to wait for."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
@@ -182,6 +184,7 @@ class _Begun:
     last_resort: bool = False
     displaced: Obj | None = None
     room_by: float = inf
+    taken: str = ""
 
 
 class Turns:
@@ -250,7 +253,12 @@ class PodAgent(Agent):
 
         begun = _Begun(last_resort=bool(no_kubelet(ctx)))
 
+        def by_watch() -> ActionResult | Due | str | None:
+            pod = _coming_up(ctx, begun.taken)
+            return None if pod is None else self._progress(ctx, pod, judge_pod(pod))
+
         def step() -> ActionResult | Due | str:
+            begun.taken = ""
             wanted = self._wanted_or_why_not(ctx)
             if isinstance(wanted, ActionResult):
                 return wanted
@@ -262,7 +270,7 @@ class PodAgent(Agent):
             except Invalid as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, f"pod {name_of(wanted)} cannot be created: {error.message}")
 
-        result = settle(ctx, step, self._pod_watch(ctx), self.recheck_s)
+        result = settle(ctx, step, self._pod_watch(ctx), self.recheck_s, by_watch=by_watch)
         self._patience.forget(ctx)
         return result
 
@@ -328,6 +336,7 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, f"{judged.why}, and {why}")
         if judged.restarts and (why := self._why_it_crashes(ctx, pod, judged, begun)):
             return why
+        begun.taken = uid_of(pod)
         return self._progress(ctx, pod, judged)
 
     def _make_room(self, ctx: ActionContext, pod: Obj, begun: _Begun) -> Due | None:
@@ -784,6 +793,17 @@ class PodAgent(Agent):
             return here, cache.revisions(POD, ctx.resource)
 
         return seen
+
+
+def _coming_up(ctx: ActionContext, uid: str) -> Obj | None:
+    """The instance's pod of this UID as the watch has told of it, while all goes as it should; None: it has to be
+    asked for. Each pod is reported three times on its way, and a list for each of that holds up fifty other starts."""
+    known = (pod for pod in access(ctx).cache.indexed(POD, ctx.resource) if namespace_of(pod) == ctx.text("namespace"))
+    pods = [pod for pod in known if is_ours(pod, ctx.cluster, ctx.name) and not is_stopped(pod)]
+    if [uid_of(pod) for pod in pods] != [uid] or ANNOTATION_PARKED in annotations_of(pods[0]) or no_kubelet(ctx):
+        return None
+    judged = judge_pod(pods[0])
+    return pods[0] if judged.state in _ON_ITS_WAY and not judged.restarts else None
 
 
 def _longest_grace_s(ctx: ActionContext) -> float:

@@ -138,7 +138,7 @@ class VolumeAgent(Agent):
 
         asked_for: set[Volume] = set()
 
-        def step() -> ActionResult | Due | str:
+        def step(*, by_watch: bool = False) -> ActionResult | Due | str:
             try:
                 volume = _volume(ctx)
             except NotFound as error:
@@ -153,9 +153,10 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.ERR_INSTALLED, unreachable)
             if doubled := twins(volume, access(ctx).cache.list(PV)):
                 return ActionResult(Ocf.ERR_CONFIGURED, _doubled(volume, doubled))
-            return self._step_towards_attached(ctx, volume, asked_for)
+            known = _coming_here(ctx, volume) if by_watch and volume in asked_for else []
+            return self._step_towards_attached(ctx, volume, known or attachments(access(ctx).kube, volume), asked_for)
 
-        return settle(ctx, step, _disk_watch(ctx))
+        return settle(ctx, step, _disk_watch(ctx), by_watch=partial(step, by_watch=True))
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
         """OK: the claim is bound and no foreign pod uses it, or a start would bring it a step nearer to being bound."""
@@ -325,11 +326,10 @@ class VolumeAgent(Agent):
         return needed
 
     def _step_towards_attached(
-        self, ctx: ActionContext, volume: Volume, asked_for: set[Volume]
+        self, ctx: ActionContext, volume: Volume, found: list[Attachment], asked_for: set[Volume]
     ) -> ActionResult | Due | str:
-        """asked_for: what this start has seen on its way here, and no other user of it."""
+        """found: the disk's. asked_for: what this start has seen on its way here, and no other user of it."""
         kube, cache = access(ctx).kube, access(ctx).cache
-        found = attachments(kube, volume)
         elsewhere = next((a for a in found if a.node != ctx.node), None)
         here = next((a for a in found if a.node == ctx.node), None)
         waits, namespace = volume in asked_for and here is not None, ctx.text("namespace")
@@ -548,6 +548,13 @@ def _disk_watch(ctx: ActionContext) -> Callable[[], object]:
         return claim, {replace(attachment_of(va), revision="") for va in found}  # its attacher's finalizer is no news
 
     return seen
+
+
+def _coming_here(ctx: ActionContext, volume: Volume) -> list[Attachment]:
+    """The disk's attachments as the watch has told of them, if that is one to this node which stays; else none. Whether
+    it is attached `_tell_kubelet` asks the API server."""
+    known = [attachment_of(va) for va in access(ctx).cache.indexed(VOLUME_ATTACHMENT, volume.pv)]
+    return known if [(each.node, each.leaving) for each in known] == [(ctx.node, False)] else []
 
 
 def _node(ctx: ActionContext) -> Obj | None:
