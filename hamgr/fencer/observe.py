@@ -272,6 +272,7 @@ class _VolumeFinder:
         self._former_claims: set[tuple[str, str]] = set()
         self._users: dict[tuple[str, str], set[str]] = defaultdict(set)  # claim: pods
         self._asked: Counter[str] = Counter()
+        self._few = _FEW if len(target.claims) <= _FEW else 0
         self._listed: dict[str, dict[str, Obj]] = {}
         self.obstacles: list[Reason] = []
 
@@ -351,7 +352,7 @@ class _VolumeFinder:
         """One object. Raises NotFound."""
         collection = kind.collection(namespace)
         self._asked[collection] += 1
-        if self._asked[collection] <= _FEW:
+        if self._asked[collection] <= self._few:
             return self._kube.get(kind.path(name, namespace))
         if collection not in self._listed:
             self._listed[collection] = {name_of(found): found for found in self._kube.list(collection).items}

@@ -8,10 +8,11 @@ from __future__ import annotations
 import time
 import uuid
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Protocol, TypeVar
 
+from hamgr.api.status import complete
 from hamgr.fencer.reasons import Reason
 from hamgr.fencer.topology import LevelConfig
 from hamgr.kube.volumes import Volume
@@ -245,7 +246,7 @@ class FenceRecord:
 
     def to_json(self) -> dict[str, Any]:
         """Plain JSON values."""
-        return asdict(self)
+        return dict(complete(self))  # not `asdict`, which copies each value
 
 
 def new_record(

@@ -29,6 +29,7 @@ from hamgr.kube.pods import ended_cleanly
 
 FIRST_PAUSE_S = 0.02
 LONGEST_PAUSE_S = 0.5
+DETACH_PAUSE_S = 0.25  # a watch ends it; each look is three lists, for which the attacher's requests wait
 SAVE_RETRY_S = 0.2
 LONG_WAIT_S = 2.0
 
@@ -196,7 +197,7 @@ class Run:
                 self._tell_wait(step.what)
                 if self.record.phase is Phase.DETACH:
                     self._rest(FIRST_PAUSE_S)
-                    self._until_detached(self._pause_s - FIRST_PAUSE_S)
+                    self._until_detached(max(self._pause_s, DETACH_PAUSE_S))
                 else:
                     self._rest(self._pause_s)
                 self._pause_s = min(self._pause_s * 1.4, LONGEST_PAUSE_S)
