@@ -291,11 +291,12 @@ class Executor:
             self._hasten(r for r in self._recurring.values() if r.op.node == node)
 
     def _hasten(self, chosen: Iterable[_Recurring]) -> None:
-        now = self._clock()
+        soon = self._clock() + _DEBOUNCE_S
         for recurring in chosen:
             recurring.again = recurring.run is not None
-            recurring.next_at = min(recurring.next_at, now + _DEBOUNCE_S)
-        self._wakeup.notify_all()
+            if soon < recurring.next_at:
+                recurring.next_at = soon
+                self._wakeup.notify_all()
 
     def go_on(self) -> None:
         """`may_begin` may say yes again."""
@@ -359,8 +360,7 @@ class Executor:
 
     def _queue_due(self, now: float) -> None:
         for recurring in self._recurring.values():
-            idle = recurring.run is None and not self._lanes.get(recurring.op.lane)
-            if not idle or now < recurring.next_at:
+            if now < recurring.next_at or recurring.run is not None or self._lanes.get(recurring.op.lane):
                 continue
             if recurring.stuck is not None:  # its thread has not come back: no second one beside it
                 recurring.next_at = now + recurring.op.interval_ms / 1000
@@ -411,8 +411,11 @@ class Executor:
         due = [run.deadline for run in self._running if not run.over]
         if self._ready and self._has_room():
             due.append(now + _RETRY_S)
-        due += [r.next_at for r in self._recurring.values() if r.run is None and not self._lanes.get(r.op.lane)]
-        return max(min(due, default=now + _LONGEST_WAIT_S) - now, 0.0)
+        first = min(due, default=now + _LONGEST_WAIT_S)
+        for recurring in self._recurring.values():  # hundreds, after each event: the cheap question first
+            if recurring.next_at < first and recurring.run is None and not self._lanes.get(recurring.op.lane):
+                first = recurring.next_at
+        return max(first - now, 0.0)
 
     def _perform(self, run: _Run) -> None:
         """In a thread of its own: one action from beginning to end."""
