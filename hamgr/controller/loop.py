@@ -74,6 +74,11 @@ class Controller:
     def leadership(self) -> Leadership:
         return self._leadership
 
+    @property
+    def at_rest(self) -> bool:
+        """Whether we do not lead, or nothing is under way. For the control thread."""
+        return self._session is None or self._session.idle
+
     def run(self, stop: threading.Event) -> None:
         """Until `stop` is set; then leadership is handed over. No error of a store, cluster or agent ends it."""
         with self._busy.watched():

@@ -134,7 +134,7 @@ def _run(path: Path, settings: Settings) -> int:
 
     def each_round() -> None:
         reload.carry_out_if_asked()
-        heap.trim_if_due()
+        heap.trim_if_due(at_rest=daemon.controller.at_rest)
 
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, on_signal)

@@ -19,6 +19,7 @@ _M_ARENA_MAX = -8  # malloc.h
 _HEAPS = 2  # one thread at a time runs Python, so more would spare nobody a wait
 _EVERY_S = 10.0
 _COLLECT_EVERY_S = 60.0
+_PUT_OFF_S = 30.0
 
 
 class Heap:
@@ -33,11 +34,15 @@ class Heap:
             self._trim.argtypes = [ctypes.c_size_t]
             libc.mallopt(_M_ARENA_MAX, _HEAPS)
 
-    def trim_if_due(self) -> None:
-        """Return all free pages, every ten seconds at most; once a minute all garbage is collected before."""
-        if self._clock() - self._collected_at >= _COLLECT_EVERY_S:
+    def trim_if_due(self, *, at_rest: bool) -> None:
+        """Return all free pages, every ten seconds at most; once a minute all garbage is collected before.
+
+        at_rest: nothing is under way. Otherwise both wait a while: they stop all threads, and clients may be waiting.
+        """
+        late_s = 0.0 if at_rest else _PUT_OFF_S
+        if self._clock() - self._collected_at >= _COLLECT_EVERY_S + late_s:
             self._collected_at = self._clock()
             gc.collect()
-        if self._trim is not None and self._clock() - self._trimmed_at >= _EVERY_S:
+        if self._trim is not None and self._clock() - self._trimmed_at >= _EVERY_S + late_s:
             self._trimmed_at = self._clock()
             self._trim(0)

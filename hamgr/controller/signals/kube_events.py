@@ -5,6 +5,7 @@ actions that failed. The fencer tells of fences itself (`hamgr.fencer.kube_event
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
@@ -20,7 +21,8 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Kind, Obj, instance_of
 from hamgr.kube.pods import node_of
 
-_KEPT = 100
+_KEPT = 1000
+_BURST, _PAUSE_S = 10, 0.1  # beyond so many, one after each pause: starts need the API server more
 _ATTEMPTS = 5
 _AGAIN_S = 1.0
 _REASONS = {"start": "StartFailed", "stop": "StopFailed", "monitor": "MonitorFailed", "promote": "PromoteFailed"}
@@ -119,12 +121,16 @@ class KubeEvents:
             yield from ((PVC, claim) for claim in self._claims(note.resources))
 
     def _serve(self, kube: Kube) -> None:
+        spent, sent_at = 0.0, time.monotonic()  # of the burst
         while not self._closed.is_set():
             with self._changed:
                 self._changed.wait_for(lambda: self._waiting or self._closed.is_set())
                 told = self._waiting.popleft() if self._waiting else None
             if told is not None:
                 self._create(kube, *told)
+            spent = max(spent - (time.monotonic() - sent_at) / _PAUSE_S, 0.0) + 1
+            sent_at = time.monotonic()
+            self._closed.wait(max(spent - _BURST, 0.0) * _PAUSE_S)
 
     def _create(self, kube: Kube, note: Note, kind: Kind, about: Obj) -> None:
         for _ in range(_ATTEMPTS):

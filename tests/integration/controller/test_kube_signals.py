@@ -12,7 +12,7 @@ from hamgr.api.events import Event
 from hamgr.api.status import StatusDoc
 from hamgr.cli.exits import CommandError
 from hamgr.cli.published import PublishedStore, read_published
-from hamgr.controller.signals.kube_events import KubeEvents
+from hamgr.controller.signals.kube_events import KubeEvents, Note
 from hamgr.controller.signals.leader_lease import LeaderLease
 from hamgr.controller.signals.status_map import StatusMap
 from hamgr.kube.cache import Cache
@@ -75,6 +75,16 @@ def test_an_event_is_on_the_claim_the_pod_and_the_node(world: World, cache: Cach
     expected = {("Node", "n1"), ("Pod", "db-n1"), ("PersistentVolumeClaim", "data")}
     assert {(one["involvedObject"]["kind"], one["involvedObject"]["name"]) for one in events(world)} == expected
     assert {(one["reason"], one["message"]) for one in events(world)} == {("StartFailed", "start of db on n1 failed")}
+
+
+def test_the_events_of_a_failover_of_many_are_all_created(world: World, cache: Cache) -> None:
+    node = world.kube.get(NODE.path("n1"))
+    told = KubeEvents(world.kube, cache, "t", "n2", lambda _names: [])
+    for number in range(120):
+        told.tell(Note("StartFailed", f"start of db{number} on n1 failed"), NODE, node)
+    told.begin()
+    wait_until(lambda: len(events(world)) == 120, 60)
+    told.close()
 
 
 def events(world: World) -> list[Obj]:

@@ -19,7 +19,7 @@ heap = Heap(lambda: now[0])
 blocks = [b"x" * 50_000 for _ in range(2_000)]
 blocks = blocks[::-50]
 for now[0] in (9.0, 10.0):
-    heap.trim_if_due()
+    heap.trim_if_due(at_rest=True)
     print(int(Path("/proc/self/status").read_text().partition("VmRSS:")[2].split()[0]) // 1024)
 """
 
@@ -31,7 +31,8 @@ def test_what_is_free_in_the_middle_of_the_heap_is_given_back_when_it_is_time():
     assert before_mib - after_mib > 80
 
 
-def test_old_garbage_is_gone_after_a_minute_though_no_new_is_made() -> None:
+@pytest.mark.parametrize(("at_rest", "due_s"), [(True, 60.0), (False, 90.0)])
+def test_old_garbage_is_gone_after_a_minute_or_soon_after_it_in_a_failover(at_rest: bool, due_s: float) -> None:
     class Session:
         """Its parts know it, and it knows them."""
 
@@ -43,8 +44,9 @@ def test_old_garbage_is_gone_after_a_minute_though_no_new_is_made() -> None:
     gc.collect()  # it has grown old
     left = weakref.ref(session)
     del session
-    heap.trim_if_due()
+    now[0] = due_s - 1
+    heap.trim_if_due(at_rest=at_rest)
     assert left() is not None
-    now[0] = 60.0
-    heap.trim_if_due()
+    now[0] = due_s
+    heap.trim_if_due(at_rest=at_rest)
     assert left() is None
