@@ -85,6 +85,10 @@ _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
 _HOUR_S = 3600.0
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
+_FOREIGN = (
+    "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "
+    "SHOW SLAVE HOSTS, and have it connect anew with rpl_semi_sync_slave_enabled=0"
+)
 
 _SET_PARAMETERS = (
     Parameter(
@@ -454,7 +458,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 attributes = {**_attributes(ctx, _MASTER, state.told, "yes"), **_writes(ctx, writes)}
                 attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
-                attributes |= result.attributes
+                attributes |= {**result.attributes, **_unsafe(ctx, result, state)}
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes)
             state = tend_replica(group, self._since)
         except Unavailable:  # nothing can be said then
@@ -775,6 +779,13 @@ def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], resu
         why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
         return replace(result, attributes={f"{UNSAFE}{ctx.instance}": why})
     return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
+
+
+def _unsafe(ctx: ActionContext, result: ActionResult, state: State) -> dict[str, str | None]:
+    """How a master may lose acknowledged writes: by the settings that `_set_back` has left, and by who acknowledges."""
+    name = f"{UNSAFE}{ctx.instance}"
+    found = (result.attributes.get(name), _FOREIGN if state.foreign else None)
+    return {name: "; ".join(filter(None, found)) or None}
 
 
 def _attributes(ctx: ActionContext, score: int | str | None, told: str, reads: str) -> Mapping[str, str | None]:

@@ -14,6 +14,7 @@ from hamgr_agents.replication.record import SetRecord
 
 NEAR = 1000
 """The master begins to wait only for a replica that lacks no more transactions than this: clients wait as well."""
+FOREIGN = "a replica that is not of the set may have acknowledged commits"
 
 
 class Do(Enum):
@@ -21,6 +22,7 @@ class Do(Enum):
 
     COVER = "cover"  # have the master wait for acknowledgements, and clear `alone` once a replica has everything
     DISARM = "disarm"  # off the record, once another armed replica has everything
+    DOUBT = "doubt"  # on record that the master counts as alone, though it waits
     DEGRADE = "degrade"  # on record first, then let the master acknowledge alone
     WAIT = "wait"  # have the master wait for acknowledgements, whoever is there to give them
     VOUCH = "vouch"  # let a commit go on that a replica has, and will not acknowledge any more
@@ -39,12 +41,14 @@ class Step:
 @dataclass(frozen=True, slots=True)
 class Master:
     """What the promoted server says. ``waits_s``: for how long the oldest commit has waited for an acknowledgement.
-    ``copied``: a copy of its data cannot end before the commits that are under way."""
+    ``copied``: a copy of its data cannot end before the commits that are under way. ``foreign``: a replica that is not
+    of the set acknowledges, and a commit waits for whoever is first."""
 
     semi_sync: bool
     has: Position = field(default_factory=Position)
     waits_s: float = 0.0
     copied: bool = False
+    foreign: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +83,8 @@ def next_step(
     """
     if not master.semi_sync and not record.alone:  # the record was restored from a backup, or somebody has ordered it
         return Step(Do.DEGRADE, reason="commits did not wait for a replica, which was not on record")
+    if master.foreign and not record.alone:
+        return Step(Do.DOUBT, reason=FOREIGN)
     acknowledging = [n for n, r in replicas.items() if n in record.armed and r.armed and r.receives()]
     if master.semi_sync and degrade:
         away = [replicas[n] for n in sorted(record.armed) if n in replicas]
@@ -92,6 +98,8 @@ def next_step(
     if not degrade and not master.semi_sync:
         return Step(Do.WAIT)
     near = [n for n in acknowledging if replicas[n].has.lacks(master.has) <= NEAR]
+    if near and master.foreign:  # what a replica has now says nothing of the next commit
+        return None if master.semi_sync else Step(Do.WAIT)
     if near and (record.alone or not master.semi_sync):
         return Step(Do.COVER, min(near))
     for number in sorted(record.armed):

@@ -43,6 +43,11 @@ DURABLE = (
 """Of `server_settings` those on which an acknowledgement rests, and which `SET GLOBAL` can change."""
 
 
+def server_id(number: int) -> int:
+    """That of an instance's server; 0 would be none."""
+    return number + 1
+
+
 def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
     """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
@@ -55,7 +60,7 @@ def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads:
 def server_settings(number: int = 0, data: str = "", log: str = "", threads: int = 0) -> dict[str, int | str]:
     """The same by their names."""
     return {
-        "server-id": number + 1,
+        "server-id": server_id(number),
         "read-only": 1,
         "skip-slave-start": 1,
         "event-scheduler": "OFF",

@@ -12,6 +12,7 @@ from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, n
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.settings import server_id
 from hamgr_agents.replication.steps import (
     NotYet,
     acknowledge,
@@ -24,7 +25,7 @@ from hamgr_agents.replication.steps import (
     stop_receiving,
     unacknowledged,
 )
-from hamgr_agents.replication.view import Replication, Seen, look, replication
+from hamgr_agents.replication.view import Replication, Seen, has_foreign_replica, look, replication
 from hamgr_agents.sql import Admit, Login, Session, writing
 
 TURN_S = 1.0  # for which another action on the same server is waited for
@@ -76,7 +77,8 @@ class State:
     apart: its own transactions, which the master never had; empty: none. fit: it may be promoted by choice. writes: of
     the master, why they wait; empty: they do not. stranded: it has nothing of its own and cannot get on from the
     master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
-    alone: of the master, that nobody could take over from it at once.
+    alone: of the master, that nobody could take over from it at once. foreign: of the master, that a replica
+    acknowledges to it which is not of the set.
     """
 
     told: str = ""
@@ -88,6 +90,7 @@ class State:
     stranded: bool = False
     masters: Writers = field(default_factory=Writers)
     alone: bool = False
+    foreign: bool = False
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -99,6 +102,7 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
     Nobody waits for the servers that do not answer: a session that may write is open for a step alone. Raises what
     sessions raise. may_not_wait: by its settings; then it counts as alone, whatever the replicas have.
     """
+    foreign = False
     for _ in range(_STEPS):
         record = group.record()
         if record.master != group.me:
@@ -106,20 +110,22 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
                 return State("another instance was promoted since")
             _note_master(group, record)
             continue
-        seen = group.look_at(group.me)
+        with group.session(group.me) as session:
+            seen = look(session)
+            foreign = has_foreign_replica(session, {server_id(number) for number in (*group.names, *record.armed)})
         replicas = _replicas(group, record, since)
-        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen))
+        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen), foreign)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
-            return replace(_missing(record, seen, replicas), alone=alone)
+            return replace(_missing(record, seen, replicas), alone=alone, foreign=foreign)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
                 _take(group, session, step, replicas)
         except (NotYet, Away) as error:
-            return State(f"{_name(group, step.number)}: {error}", alone=alone)
+            return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
     why = group.record().alone
-    return State(why, alone=bool(why))
+    return State(why, alone=bool(why), foreign=foreign)
 
 
 def _holds_up_a_copy(group: Group, seen: Seen) -> bool:
@@ -183,7 +189,9 @@ def _replica(group: Group, number: int) -> Replica:
 
 def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replica]) -> None:
     number = step.number
-    if step.do is Do.DEGRADE:
+    if step.do is Do.DOUBT:
+        group.update(lambda now: replace(now, alone=now.alone or step.reason))
+    elif step.do is Do.DEGRADE:
         group.update(lambda now: replace(now, alone=now.alone or step.reason))
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
     elif step.do is Do.WAIT:

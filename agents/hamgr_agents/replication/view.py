@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,6 +14,7 @@ from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session
 HEARTBEAT_S = 0.25
 """How often a master that has nothing to send tells its replicas so."""
 _GLANCE_S = 0.1
+_READERS = "SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Binlog Dump'"
 _FILTER = re.compile(r"Replicate_.*_(DB|Table|Ids)")
 
 
@@ -107,6 +108,20 @@ def replication(session: Session) -> Replication | None:
     """How this server follows another one; None: it follows nobody."""
     rows = session.named("SHOW SLAVE STATUS")
     return _replication(rows[0]) if rows else None
+
+
+def has_foreign_replica(session: Session, server_ids: Collection[int]) -> bool:
+    """Whether a replica acknowledges to this server that has none of these ids.
+
+    The server tells how many acknowledge, and not who. Ours are counted before and after: one may come or go meanwhile.
+    """
+
+    def ours() -> int:
+        return sum(int(row[0]) in server_ids for row in session.rows("SHOW SLAVE HOSTS"))
+
+    before = ours()
+    acknowledging = int(session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'")[0][1])
+    return acknowledging > before and min(acknowledging, int(session.one(_READERS))) > max(before, ours())
 
 
 def still_receives(session: Session, master: str, port: int, within_s: float = 2 * HEARTBEAT_S) -> bool:

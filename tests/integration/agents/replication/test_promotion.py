@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Any
 
 import pymysql
@@ -19,7 +21,8 @@ from hamgr_agents.replication.settings import INIT_FILE
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
 
-from hamgr.executor.agent import ActionContext
+from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ocf import Ocf
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -176,6 +179,62 @@ def test_no_set_begins_whose_binary_log_leaves_databases_out(databases: Database
         made.promote(0)
     with pytest.raises(pymysql.MySQLError, match="read-only"):
         pymysql.connect(host="127.0.0.1", port=master.port, user="app", password="app").query(INSERTS[0])
+
+
+def with_a_foreign_replica(databases: Databases, *, acknowledges: bool) -> tuple[ReplicatedSet, Database]:
+    """A pair, and a third server that follows its master, even by the set's own account."""
+    made = started(databases, 3)
+    foreign = made.databases.pop()
+    made.shared.update(lambda _: made.record.disarmed(foreign.number).to_json())
+    foreign.sql("STOP SLAVE", f"SET GLOBAL rpl_semi_sync_slave_enabled = {int(acknowledges)}", "START SLAVE")
+    made.databases[0].sql("INSERT INTO app.t VALUES (-1, 0)")
+    wait_until(lambda: -1 in foreign.ids())
+    return made, foreign
+
+
+def test_nobody_is_promoted_in_whose_place_a_foreign_replica_has_acknowledged(databases: Databases) -> None:
+    made, _ = with_a_foreign_replica(databases, acknowledges=True)
+    master, replica = made.databases
+    made.tend(0)
+    replica.sql("STOP SLAVE IO_THREAD")
+    master.sql(*INSERTS)
+    master.kill()
+    made.gone = {0}
+    assert not ROWS & replica.ids()
+    with pytest.raises(Refused, match=r"the disk of db:0 is awaited.*a replica that is not of the set"):
+        made.promote(1)
+
+
+def test_a_foreign_replica_is_warned_of_for_as_long_as_it_acknowledges(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    agent, (made, foreign) = ReplicatedMariaDbAgent(), with_a_foreign_replica(databases, acknowledges=True)
+    monkeypatch.setattr(agent, "_group", lambda _ctx: made.group(0))
+
+    def monitor() -> tuple[str | None, str | None]:
+        said = agent._tended(ActionContext("db", "n1", instance="db:0", interval_ms=1000), ActionResult(Ocf.OK))
+        return said.attributes["unsafe-db:0"], said.attributes["alone-db:0"]
+
+    unsafe, alone = monitor()
+    assert ("rpl_semi_sync_slave_enabled=0" in str(unsafe), alone, made.look(0).waits) == (True, "yes", True)
+    foreign.sql("STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = 0", "START SLAVE")
+    wait_until(lambda: monitor() == (None, None))
+
+
+def test_a_foreign_replica_that_only_reads_changes_nothing_nor_does_one_of_the_set_that_comes_and_goes(
+    databases: Databases,
+) -> None:
+    made, _ = with_a_foreign_replica(databases, acknowledges=False)
+    wait_until(lambda: made.tend(0) == tending.State())
+    made.terms, before = replace(made.terms, degrade=False), len(made.shared.history)
+    with ThreadPoolExecutor(1) as pool:
+        flaps = pool.submit(
+            made.databases[1].sql, *("STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD", "DO SLEEP(0.02)") * 20
+        )
+        while not flaps.done():
+            made.tend(0)
+        flaps.result()
+    assert made.shared.history[before:] == []
 
 
 def test_an_event_that_was_disabled_stays_so_on_the_next_master(databases: Databases) -> None:

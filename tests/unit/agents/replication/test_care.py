@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
+from hamgr_agents.replication.care import FOREIGN, Do, Master, Replica, Step, is_alone, next_step
 from hamgr_agents.replication.gtid import Position
 from hamgr_agents.replication.record import SetRecord
 
@@ -100,3 +100,13 @@ def test_commits_give_way_to_a_copy_only_where_no_replica_would_ever_acknowledge
     assert step(record, copied, {1: armed(1)}, degrade=False) is None
     assert step(record, copied, away) is None  # the master goes on alone in a moment
     assert step(record, Master(True, HERE, waits_s=0.2), away, degrade=False) is None
+
+
+def test_beside_a_foreign_replica_that_acknowledges_the_master_counts_as_alone_and_still_waits() -> None:
+    record, foreign = SetRecord(0, 1, frozenset({1})), Master(True, HERE, foreign=True)
+    for degrade in (True, False):
+        assert step(record, foreign, {1: armed(1)}, degrade=degrade) == Step(Do.DOUBT, reason=FOREIGN)
+    alone = SetRecord(0, 1, frozenset({1}), FOREIGN)
+    assert step(alone, foreign, {1: armed(1)}) is None
+    assert step(alone, Master(False, HERE, foreign=True), {1: armed(1)}) == Step(Do.WAIT)
+    assert step(alone, WAITING, {1: armed(1)}) == Step(Do.COVER, 1)
