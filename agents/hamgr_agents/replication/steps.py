@@ -170,16 +170,19 @@ def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Co
     disabled: the scheduled events that are not to run, as `disabled_events` names them."""
     follow_nobody(session)
     _count_as_applied(session)
-    session.run(f"SET GLOBAL rpl_semi_sync_master_enabled = {int(waits)}, GLOBAL read_only = 0")  # in this order
     if events:
-        _start_events(session, disabled)
+        _enable_events(session, disabled)
+    # In this order, and as the last statement: the next leader does not finish the promotion of one that takes writes.
+    scheduler = ", GLOBAL event_scheduler = ON" if events else ""
+    session.run(f"SET GLOBAL rpl_semi_sync_master_enabled = {int(waits)}, GLOBAL read_only = 0{scheduler}")
 
 
 def set_events(session: Session, *, events: bool, disabled: Collection[str]) -> None:
     """Have a server that takes writes run scheduled events, or not. Any other one runs none, and stays so."""
     read_only, scheduler = session.rows("SELECT @@read_only, @@event_scheduler")[0]
     if events and not int(read_only) and scheduler == "OFF":
-        _start_events(session, disabled)
+        _enable_events(session, disabled)
+        session.run("SET GLOBAL event_scheduler = ON")
     elif not events and scheduler == "ON":
         session.run("SET GLOBAL event_scheduler = OFF")
 
@@ -197,7 +200,7 @@ def _event(schema: object, name: object) -> str:
     return f"{_quoted(schema)}.{_quoted(name)}"
 
 
-def _start_events(session: Session, disabled: Collection[str]) -> None:
+def _enable_events(session: Session, disabled: Collection[str]) -> None:
     """Events come to a replica as SLAVESIDE_DISABLED and stay so, whether they are enabled on the master or not.
 
     Replicas have nothing to learn of it, and promoting must not wait until one of them acknowledges.
@@ -212,7 +215,6 @@ def _start_events(session: Session, disabled: Collection[str]) -> None:
         owner = f"{_quoted(user)}@{_quoted(host)}"
         with unlogged(session):
             session.run(f"ALTER DEFINER = {owner} EVENT {event} ENABLE")
-    session.run("SET GLOBAL event_scheduler = ON")
 
 
 def why_unfit(session: Session) -> str:

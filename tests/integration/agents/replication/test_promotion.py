@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import shutil
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -16,13 +18,14 @@ from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication import steps, tending
-from hamgr_agents.replication.promotion import Refused, note_events
+from hamgr_agents.replication.promotion import Refused, note_events, promote
 from hamgr_agents.replication.settings import INIT_FILE
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
+from hamgr.kube.errors import Barred
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -235,6 +238,24 @@ def test_a_foreign_replica_that_only_reads_changes_nothing_nor_does_one_of_the_s
             made.tend(0)
         flaps.result()
     assert made.shared.history[before:] == []
+
+
+def test_events_run_on_a_new_master_whose_leader_is_deposed_once_it_takes_writes(databases: Databases) -> None:
+    """The next leader finds a server that takes writes, and promotes nobody."""
+    made = started(databases, 2)
+    master, replica = made.databases
+    master.sql("CREATE EVENT app.tick ON SCHEDULE EVERY 1 DAY DO DO 1")
+    made.demote(0)
+
+    def admit(_what: str, wanted_s: float) -> float:
+        if not made.look(1).read_only:
+            raise Barred("another one leads")
+        return wanted_s
+
+    with suppress(Barred):
+        promote(replace(made.group(1), admit=admit), time.monotonic() + 10)
+    found = replica.sql("SELECT @@read_only, @@event_scheduler, status FROM information_schema.events")
+    assert found == [(0, "ON", "ENABLED")]
 
 
 def test_an_event_that_was_disabled_stays_so_on_the_next_master(databases: Databases) -> None:
