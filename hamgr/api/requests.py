@@ -204,8 +204,8 @@ class Constrained:
 @dataclass(frozen=True, slots=True)
 class Rest:
     """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be. waiting: for what outside
-    the start of each resource waits; new: of those, which have begun to since the last order. failed: the starts since
-    then that have failed and were not made good, a sentence each."""
+    the start of each resource waits, or that an instance is being seeded anew; new: of those, which have begun to since
+    the last order. failed: the starts since then that have failed and were not made good, a sentence each."""
 
     doing: str
     waiting: Mapping[str, str] = field(default_factory=dict)

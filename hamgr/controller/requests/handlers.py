@@ -133,6 +133,7 @@ class RequestHandlers:
         self._doomed = leader.disks.doomed
         self._orders = Orders(parts.cluster_state, parts.cluster.cib, parts.now, parts.transitions.reschedule)
         self._recorder = parts.recorder
+        self._last_order: api.Request[Any] | None = None
         self._debugging = Debugging(parts, leader)
         self._drills = Drills(parts, leader, kube, store, leadership)
         self._handlers: Mapping[type[api.Request[Any]], Callable[[Any, str], Reply | Inquiry]] = {
@@ -183,6 +184,7 @@ class RequestHandlers:
         answer = self._handlers[type(order)](order, request.by)
         if not order.only_asks:
             self._waiting.note_order()
+            self._last_order = order
             text = f"{request.by} ordered: {order.told()}"
             self._recorder.emit("order", text, kind=order.kind, by=request.by)
         return answer if isinstance(answer, Inquiry) else to_value(answer)
@@ -451,7 +453,9 @@ class RequestHandlers:
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
         fenced = [record.target.node for record in self._fences.running]
         waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
-        return api.Rest(doing(self._transitions, fenced), waiting, self._waiting.news(), tuple(failed))
+        seeded, last = sets.being_seeded(self._parts), self._last_order
+        new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
+        return api.Rest(doing(self._transitions, fenced), seeded | waiting, new, tuple(failed))
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

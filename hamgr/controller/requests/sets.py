@@ -114,6 +114,14 @@ def reseed(parts: Parts, order: api.Reseed, by: str) -> api.Done:
     return api.Done()
 
 
+def being_seeded(parts: Parts) -> dict[str, str]:
+    """The instances that run with an order to copy the others' data, and what each waits for. No action is under way
+    for that: a start ends long before its copy."""
+    ordered = (order.resource for order in parts.cluster_state.overrides.orders if order.name == "reseed")
+    peers = (peer for name in ordered for peer in parts.peers.of(base_of(name)) if peer.instance == name)
+    return {peer.instance: "it gets a copy of the data, and does not follow yet" for peer in peers if peer.node}
+
+
 def is_replicated(parts: Parts, resource: str) -> bool:
     """Whether a resource is a set whose instances have data of their own, or is in one: not all may stop at once."""
     try:

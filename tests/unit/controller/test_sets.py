@@ -659,6 +659,29 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     assert doing(world.parts.transitions, []) == ""
 
 
+def test_who_waits_for_a_reseed_does_until_the_replica_follows_and_who_waits_for_another_order_does_not() -> None:
+    """The start of a replica ends while its copy is still being made, which may take hours."""
+    world = SetWorld(text=TEXT)
+    world.settle()
+    chosen = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+
+    def ask(kind: str, **body: object) -> tuple[object, ...]:
+        handlers.carry_out(Request("1", kind, body, "me", 0.0))
+        world.settle()
+        rest = handlers.carry_out(Request("2", "rest", {}, "me", 0.0))
+        assert isinstance(rest, dict)
+        return rest["doing"], list(rest["waiting"]), list(rest["new"])
+
+    assert ask("reseed", instance=chosen.instance) == ("", [chosen.instance], [chosen.instance])
+    assert ask("target-role", resource="set", role="Stopped") == ("", [], [])
+    assert ask("target-role", resource="set", role=None) == ("", [chosen.instance], [])
+    monitor = next(op for op in world.executor.recurring() if op.name == chosen.instance)
+    follows = {f"master-{chosen.instance}": "7"}
+    world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=follows))
+    assert ask("rest") == ("", [], [])
+
+
 class SetWorld(World):
     """A world whose instances have roles, and say so."""
 
