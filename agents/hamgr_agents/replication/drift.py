@@ -12,14 +12,16 @@ from hamgr_agents.sql import Session, writing
 
 _NAMES = {name.replace("-", "_"): server_settings()[name] for name in DURABLE}
 _SEMI_SYNC = "rpl_semi_sync"
+_ENABLED = "rpl_semi_sync_master_enabled"
 _STATUS = "rpl_semi_sync_master_status"  # OFF though it is enabled: a time-out has struck, and commits wait no more
 
 
 def drifted(session: Session) -> dict[str, str]:
     """Those that are not what the server was started with, and what they are."""
-    (row,) = session.rows("SELECT " + ", ".join(f"@@{name}" for name in _NAMES))
+    waits, *row = session.rows("SELECT " + ", ".join(f"@@{name}" for name in (_ENABLED, *_NAMES)))[0]
     found = {name: str(now) for (name, value), now in zip(_NAMES.items(), row, strict=True) if str(now) != str(value)}
-    return found | ({_STATUS: "OFF"} if _has_fallen_back(session) else {})
+    # The status takes a query of its own: information_schema.global_status does not answer while commits wait.
+    return found | ({_STATUS: "OFF"} if int(waits) and _has_fallen_back(session) else {})
 
 
 def told(drift: Mapping[str, str]) -> str:
@@ -42,7 +44,7 @@ def set_back(group: Group, drift: Mapping[str, str]) -> None:
         for name in sorted(drift.keys() - {_STATUS}, key=lambda name: not name.startswith(_SEMI_SYNC)):
             session.run(f"SET GLOBAL {name} = %s", _NAMES[name])  # one by one: each takes a right of its own
         if may_acknowledge_alone(drift) and _has_fallen_back(session):
-            session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+            session.run(f"SET GLOBAL {_ENABLED} = 0")
 
 
 def _has_fallen_back(session: Session) -> bool:
@@ -51,4 +53,4 @@ def _has_fallen_back(session: Session) -> bool:
     def is_off() -> bool:
         return [value for _, value in session.rows(f"SHOW STATUS LIKE '{_STATUS}'")] == ["OFF"]
 
-    return is_off() and bool(int(session.one("SELECT @@rpl_semi_sync_master_enabled"))) and is_off()
+    return is_off() and bool(int(session.one(f"SELECT @@{_ENABLED}"))) and is_off()

@@ -12,6 +12,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pymysql
 import pytest
@@ -84,6 +85,12 @@ def test_a_master_that_has_ceased_to_wait_by_itself_counts_as_alone_until_it_wai
     assert made.record.alone
     made.settle()
     assert master.sql("SHOW STATUS LIKE 'Rpl_semi_sync_master_status'")[0][1] == "ON"
+
+
+def test_a_replicas_settings_take_one_query_and_a_masters_two(databases: Databases) -> None:
+    for database, queries in zip(started(databases, 2).databases, (2, 1), strict=True):
+        with database.session() as session, patch.object(session, "rows", wraps=session.rows) as asked:
+            assert (drift.drifted(session), asked.call_count) == ({}, queries)
 
 
 def test_a_new_set_that_never_acknowledges_alone_gets_its_replicas(databases: Databases) -> None:
