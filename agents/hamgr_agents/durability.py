@@ -5,8 +5,9 @@ A fence is a power failure to it: what was not synced is gone, and so is all tha
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
+from typing import Any
 
 from hamgr.kube.objects import Obj
 from hamgr.kube.volumes import written_sources
@@ -27,12 +28,14 @@ def risks(pod: Obj, flush_log: int, binlog_unsynced: int, datadir: str) -> Itera
 
 
 def _is_kept(pod: Obj, directory: PurePosixPath) -> bool:
-    """Whether the innermost mount above it, in some container, is of a volume that outlives the pod."""
+    """Whether it is, in some container, on a volume that outlives the pod."""
     spec = pod["spec"]
     claims = {volume["name"] for volume in spec.get("volumes") or [] if volume.get("persistentVolumeClaim")}
     kept = claims.union(written_sources(pod))
-    for container in spec["containers"]:
-        mounts = {PurePosixPath(mount["mountPath"]): mount["name"] for mount in container.get("volumeMounts") or []}
-        if next((mounts[folder] for folder in (directory, *directory.parents) if folder in mounts), None) in kept:
-            return True
-    return _KUBELETS_OWN in directory.parts
+    return any(volume_at(each, directory) in kept for each in spec["containers"]) or _KUBELETS_OWN in directory.parts
+
+
+def volume_at(container: Mapping[str, Any], directory: PurePosixPath) -> str:
+    """The name of the volume that a directory of a container is on, by the innermost mount above it; empty: none."""
+    mounts = {PurePosixPath(mount["mountPath"]): str(mount["name"]) for mount in container.get("volumeMounts") or []}
+    return next((mounts[folder] for folder in (directory, *directory.parents) if folder in mounts), "")

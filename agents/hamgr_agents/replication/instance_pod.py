@@ -16,6 +16,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from hamgr.kube.objects import Obj
+from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 
@@ -213,7 +214,7 @@ def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, s
     """The server's data directory, and the claim that it is on. Raises TemplateError."""
     claims = {volume["name"]: volume.get("persistentVolumeClaim") for volume in spec.get("volumes") or []}
     mounts = (mount for mount in container.get("volumeMounts") or [] if claims.get(mount["name"]))
-    disks = {PurePosixPath(mount["mountPath"]): str(claims[mount["name"]]["claimName"]) for mount in mounts}
+    disks = {PurePosixPath(mount["mountPath"]) for mount in mounts}
     who = f"container {container['name']}"
     if not disks:
         raise TemplateError(f"{who} mounts no claim: a replicated server needs a disk of its own")
@@ -225,7 +226,6 @@ def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, s
         raise TemplateError(f"{who} mounts several claims: say by the argument --datadir where its data are")
     if "$(" in str(directory):
         raise TemplateError(f"{who} has its data in {directory}: write that without variables")
-    for folder in (directory, *directory.parents):
-        if folder in disks:
-            return str(directory), disks[folder]
+    if claim := claims.get(volume_at(container, directory)):
+        return str(directory), str(claim["claimName"])
     raise TemplateError(f"{who} has its data in {directory}, which is on no claim")

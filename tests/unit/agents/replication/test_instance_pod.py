@@ -130,6 +130,13 @@ def test_nobody_guesses_where_the_data_are(template: dict[str, Any], why: str) -
         with_instance(template, Instance(1), SERVER)
 
 
+def test_data_on_a_volume_that_is_mounted_inside_of_a_claim_are_not_on_that_claim() -> None:
+    template = with_disks("/data", "/data/db", args=["--datadir=/data/db"])
+    template["spec"]["volumes"][1] = {"name": "db", "emptyDir": {}}
+    with pytest.raises(TemplateError, match="/data/db, which is on no claim"):
+        with_instance(template, Instance(1), SERVER)
+
+
 def test_the_server_that_prepares_the_data_has_the_templates_options() -> None:
     """With another page size, or without its keys, it cannot open them."""
     size = {"name": "SIZE", "value": "8k"}
