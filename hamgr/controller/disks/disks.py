@@ -16,7 +16,7 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import SHARED, NodeRule
-from hamgr.controller.transition.disk_order import disks_of, uses_of
+from hamgr.controller.transition.disk_order import disks_of, holds_disk, uses_of
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, Obj, name_of, namespace_of
@@ -69,6 +69,16 @@ class Disks:
         entries = (entry for state in cib.node_states for entry in state.resources if history.is_active(entry))
         active = {entry.id for entry in entries}
         return list(findings.shared_disks(cib, self._workloads.known(), claims, active))
+
+    def foreign_uses(self, cib: Cib) -> dict[str, str]:
+        """The resources that hold a disk which a foreign pod uses, each with the words for that."""
+        if self._cache is None:
+            return {}
+        agents = self._cluster.agents
+        holders = (each for each in primitives(cib) if holds_disk(agents, each.agent, values_of(each)))
+        held = {claim: each.id for each in holders for claim in disks_of(values_of(each))}
+        found = findings.foreign_pods(self._cache.list(POD), held, self._cluster_name)
+        return {held[claim]: findings.foreign_use(pod, claim) for pod, claim in found}
 
     def holding_fence(self, node: str) -> str:
         """Why the fence of a node has to wait for the sake of a disk there; empty: it need not.

@@ -32,18 +32,27 @@ RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy
 
 def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) -> Iterator[Finding]:
     """Pods that are not hamgr's and use its claims: by day a second writer, at a failover what keeps it from ending."""
+    for pod, used in foreign_pods(pods, claims, cluster):
+        text = (
+            f"{foreign_use(pod, used)}: it is a second writer whenever the disk is on its node, and neither a start "
+            "nor a fence by volume goes on beside it; end it, and whatever makes it"
+        )
+        yield Finding("foreign-user", text, node=node_of(pod))
+
+
+def foreign_pods(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) -> Iterator[tuple[Obj, Claim]]:
+    """The same pods, each with the first of these claims that it uses."""
     wanted = set(claims)
     for pod in pods:
         used = next(((namespace_of(pod), c) for c in claims_of(pod) if (namespace_of(pod), c) in wanted), None)
         audited = is_instance(pod, cluster) and instance_of(pod)
-        if used is None or audited or not node_of(pod) or has_ended(pod):
-            continue
-        text = (
-            f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(used)} and is not hamgr's: "
-            "it is a second writer whenever the disk is on its node, and neither a start nor a fence by volume goes on "
-            "beside it; end it, and whatever makes it"
-        )
-        yield Finding("foreign-user", text, node=node_of(pod))
+        if used is not None and not audited and node_of(pod) and not has_ended(pod):
+            yield pod, used
+
+
+def foreign_use(pod: Obj, claim: Claim) -> str:
+    """One of them, for people."""
+    return f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(claim)} and is not hamgr's"
 
 
 def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]) -> Iterator[Finding]:

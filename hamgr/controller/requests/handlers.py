@@ -131,7 +131,9 @@ class RequestHandlers:
         self._kube = kube
         self._cache = cache
         self._doomed = leader.disks.doomed
-        self._orders = Orders(parts.cluster_state, parts.cluster.cib, parts.now, parts.transitions.reschedule)
+        self._orders = Orders(
+            parts.cluster_state, parts.cluster.cib, parts.now, parts.transitions.reschedule, leader.disks.foreign_uses
+        )
         self._recorder = parts.recorder
         self._last_order: api.Request[Any] | None = None
         self._debugging = Debugging(parts, leader)

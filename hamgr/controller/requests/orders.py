@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from typing import Protocol
@@ -15,7 +15,7 @@ from hamgr.cib.model import Cib, Ticket, TicketConstraint
 from hamgr.cib.roles import UNPROMOTED
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.controller.state.foresight import foresee, obstacle, parts, roles_of, runs
+from hamgr.controller.state.foresight import foresee, obstacle, parts, places, roles_of, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
 
@@ -33,13 +33,20 @@ class Orders:
     """Takes orders. Used by the control thread alone. Names in them have been looked at before."""
 
     def __init__(
-        self, cluster_state: ClusterState, cib: Assemble, now: Callable[[], float], touch: Callable[[str], None]
+        self,
+        cluster_state: ClusterState,
+        cib: Assemble,
+        now: Callable[[], float],
+        touch: Callable[[str], None],
+        foreign_uses: Callable[[Cib], Mapping[str, str]],
     ) -> None:
-        """now: seconds since the epoch. touch: has the scheduler asked again, and says why."""
+        """now: seconds since the epoch. touch: has the scheduler asked again, and says why. foreign_uses: as
+        `Disks.foreign_uses`."""
         self._cluster_state = cluster_state
         self._cib = cib
         self._now = now
         self._touch = touch
+        self._foreign_uses = foreign_uses
 
     def take(self, kind: str, by: str, overrides: Overrides, *, once: bool = False, name: str = "") -> None:
         """Put changed overrides in force, signed. name: of what was ordered, where that may be there already."""
@@ -58,6 +65,7 @@ class Orders:
                 text += f"{order.resource} {order.node}` has more, `--anyway` moves it as soon as it can"
                 raise Refusal(text, Exit.ERROR)
             self._refuse_before_fences(order.resource, "`--anyway` moves it all the same")
+            self._refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
         name = f"cli-prefer-{order.resource}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -76,6 +84,7 @@ class Orders:
                 )
             if order.node in is_up and is_up[order.node] != UNPROMOTED:
                 self._refuse_before_fences(order.resource, "`--anyway` bans it all the same")
+            self._refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` bans it all the same")
         name = f"cli-ban-{order.resource}-on-{order.node}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -100,6 +109,19 @@ class Orders:
         if runs(cib, resource, now) and (fenced := foresee(cib, now).fenced):
             text = f"{resource} would be down until {' and '.join(fenced)} has been fenced. Nothing was changed"
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
+
+    def _refuse_beside_foreign_pods(self, resource: str, wanted: Overrides, advice: str) -> None:
+        """Raises Refusal where the order would take a disk off its node that a foreign pod uses: what runs on it is
+        stopped first, and the disk goes nowhere before that pod has ended."""
+        cib, now = self._cib(), int(self._now())
+        if not (used := self._foreign_uses(cib)):
+            return
+        here, without, after = places(cib, now), foresee(cib, now), foresee(self._cib(overrides=wanted), now)
+        for disk, why in used.items():
+            stays = here.get(disk, {}).keys() & without.places.get(disk, {}).keys()
+            if stays - after.places.get(disk, {}).keys():
+                text = f"{resource} would be down for as long as another pod keeps {disk}: {why}. Nothing was changed"
+                raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)

@@ -12,7 +12,10 @@ from hamgr.cib import history
 from hamgr.controller.disks.care import DiskCare
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.nodes.membership import MembershipState
-from hamgr.kube.objects import NODE, PV, PVC
+from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.kube.objects import NODE, POD, PV, PVC
+from hamgr.store.requests import Request
 from hamgr.store.values import Json
 
 FILE = """\
@@ -42,6 +45,7 @@ class Objects:
         spec = {"csi": csi, "persistentVolumeReclaimPolicy": "Delete"}
         self.volume: dict[str, Any] = {"metadata": {"name": "pv-1"}, "spec": spec}
         self.zones = {"n1": "a", "n2": "a", "n3": "b"}
+        self.pods: list[dict[str, Any]] = []
         self.changed = self.listed = 0
 
     def changes(self, *_kinds: object) -> int:
@@ -55,7 +59,7 @@ class Objects:
 
     def list(self, kind: object, namespace: object = None, labels: object = None) -> list[Any]:
         self.listed += 1
-        return {PVC: [self.claim], PV: [self.volume]}.get(kind, [])  # type: ignore[call-overload,no-any-return]
+        return {PVC: [self.claim], PV: [self.volume], POD: self.pods}.get(kind, [])  # type: ignore[call-overload,no-any-return]
 
 
 def care_of(world: World, objects: Objects) -> DiskCare:
@@ -232,3 +236,51 @@ def test_it_looks_again_when_something_has_changed_or_is_left_to_do_and_each_min
     assert [looks(), looks()] == [True, False]
     world.leader.configure(cluster_file(FILE.replace("score: 50", "score: 60")))
     assert [looks(), looks(), looks(60)] == [True, False, True]
+
+
+@pytest.mark.parametrize(("kind", "node"), [("move", "n2"), ("ban", "n1")])
+def test_nothing_is_sent_away_from_a_disk_that_a_foreign_pod_would_keep(kind: str, node: str) -> None:
+    """The database was stopped, and stayed so until the backup had ended."""
+    objects = Objects()
+    world = settled(objects)
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    backup = {"metadata": {"name": "backup", "namespace": "default"}, "spec": spec, "status": {"phase": "Running"}}
+    objects.pods.append(backup)
+
+    def order(kind: str, resource: str, node: str, **more: bool) -> None:
+        handlers.carry_out(Request("1", kind, {"resource": resource, "node": node, **more}, "me", 0.0))
+
+    for resource in ("database", "db"):
+        with pytest.raises(Refusal, match=r"would be down .* pod default/backup on n1 uses claim default/data"):
+            order(kind, resource, node)
+    assert not world.cluster_state.overrides.locations
+    order(kind, "web", node)
+    order("ban", "database", "n3")  # nothing moves for these two
+    order("move", "database", "n1")
+    order("clear", "database", "n1")
+    order(kind, "database", node, anyway=True)
+    order("clear", "database", node)
+    backup["status"] = {"phase": "Succeeded"}
+    order(kind, "database", node)
+
+
+def test_of_a_set_only_the_instance_stays_whose_disk_a_foreign_pod_uses() -> None:
+    """That stop would fail, and its node be fenced."""
+    text = """\
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - clone: set
+    meta: {globally-unique: true, clone-max: 2, clone-node-max: 1}
+    of: {id: disk, agent: volume, params: {claim: "data-{instance}"}}
+"""
+    objects = Objects()
+    world = World.at_rest(text, cache=objects)
+    (free,), (used,) = world.where("disk:0"), world.where("disk:1")
+    spec = {"nodeName": used, "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data-1"}}]}
+    objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    with pytest.raises(Refusal, match="another pod keeps disk:1"):
+        handlers.carry_out(Request("1", "ban", {"resource": "set", "node": used}, "me", 0.0))
+    handlers.carry_out(Request("2", "ban", {"resource": "set", "node": free}, "me", 0.0))

@@ -63,7 +63,7 @@ def asked(world: World, kind: str = "fence", **body: object) -> object:
     pod = {"metadata": {"namespace": "default", "name": "db-n1", "labels": LABELS}}
     cache = SimpleNamespace(list=lambda *_: [pod | {"spec": {"nodeName": "n1"}}])
     world.cluster_state.set_homes(frozenset({("default", "db")}))
-    world.leader.disks = SimpleNamespace(doomed=doomed)  # type: ignore[assignment]
+    world.leader.disks = SimpleNamespace(foreign_uses=None, doomed=doomed)  # type: ignore[assignment]
     handlers = RequestHandlers(world.parts, world.leader, None, cache)  # type: ignore[arg-type]
     return handlers.carry_out(Request("1", kind, body, "root@n2", 0.0))
 
