@@ -193,6 +193,7 @@ class LeaderSession:
             yield Finding("config-map", f"{why}. What is in force stays")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
+        yield from self._parking.findings()
 
     def _tell_unusable_keys(self) -> None:
         store = self._deps.store

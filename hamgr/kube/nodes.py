@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from datetime import datetime
+from math import inf
 from typing import Any
 
 from hamgr.kube.objects import LEASE, Kind, Obj, name_of, namespace_of
@@ -56,6 +57,12 @@ def runtime_trouble(node: Mapping[str, Any]) -> str:
 def boot_id(node: Mapping[str, Any]) -> str:
     """The kernel's boot id as the kubelet reported it; another one means that the host was restarted."""
     return str(((node.get("status") or {}).get("nodeInfo") or {}).get("bootID") or "")
+
+
+def pod_limit(node: Mapping[str, Any]) -> float:
+    """How many pods its kubelet takes; infinite where it does not say, or says a thousand as `1k`."""
+    told = str(((node.get("status") or {}).get("allocatable") or {}).get("pods"))
+    return int(told) if told.isdecimal() else inf
 
 
 def internal_address(node: Mapping[str, Any]) -> str:

@@ -3,7 +3,7 @@
 A parked pod is bound to the node that would take over and waits there for the volume; its kubelet has then reported the
 volume already, which otherwise costs up to ten seconds of every failover. Which node that is, the scheduler says: it is
 asked "and if the node it runs on were gone?". Parking is never needed for safety, so whatever fails here is logged and
-tried again later.
+tried again later. Where that node has no `room`, the next best one gets the pod, if the resource would stay there.
 
 Kubernetes itself lets a parked pod run as soon as it counts the disk as free, and asks nobody for a proof: it does so
 six minutes after a node fell silent on which the active pod's object was removed by force. So pods are parked for such
@@ -23,9 +23,11 @@ from typing import Any, TypeAlias
 
 import structlog
 
+from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Agent, Cib, Primitive
+from hamgr.cib.model import Agent, Cib, Location, Primitive
+from hamgr.cib.scores import INFINITY
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.apart import Submit
 from hamgr.controller.disks.pod_specs import source_of
@@ -33,6 +35,8 @@ from hamgr.controller.disks.workloads import Source
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
+from hamgr.controller.placement import preference_rule
+from hamgr.controller.standby.room import Room
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.tree import values_of
@@ -72,25 +76,45 @@ _REPLACE_S = 60.0  # between two pods that take the place of a useless one: a fu
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
+_NAMED = 5  # resources, in a finding
 
+_Question: TypeAlias = tuple[str, bool, frozenset[str]]  # the arguments of `Parking._without`
 _Answer: TypeAlias = Future[dict[str, GraphAction] | None]
 
 log = structlog.get_logger(__name__)
 
 
-def successors(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction]:
-    """The starts that the scheduler would order elsewhere if `node` were gone, fenced and all, by resource."""
+def successors(cib: Cib, node: str, now: datetime, full: Collection[str] = ()) -> dict[str, GraphAction]:
+    """The starts that the scheduler would order elsewhere if `node` were gone, fenced and all, by resource.
+
+    full: nodes on which no standby can wait. What would start there has the next best node instead, if a standby would
+    draw it to that one (`preference`).
+    """
     states = tuple(
         history.member_fenced(state) if state.name == node else history.forget_recurring(state)
         for state in cib.node_states
     )
-    transition = schedule(replace(cib, node_states=states), now)
-    return {a.resource: a for a in reversed(transition.actions) if a.task == "start" and a.node != node}
+    cib = replace(cib, node_states=states)
+    best = _starts(cib, node, now)
+    crowded = [resource for resource, start in best.items() if start.node in full]
+    if not crowded:
+        return best
+    bans = (Location(f"full-{name}-{each}", name, node=each, score=-INFINITY) for name in crowded for each in full)
+    second = _starts(replace(cib, constraints=(*cib.constraints, *bans)), node, now)
+    drawn = {resource: second[resource].node for resource in crowded if resource in second}
+    for resource, there in drawn.items():
+        cib = history.with_node_state(cib, preference_rule.mark(history.node_state(cib, there), resource))
+    staying = preference_rule.staying(preference_rule.drawn(cib), drawn, now) if drawn else ()
+    return best | {resource: second[resource] for resource in staying}
 
 
-def _unless_it_fails(cib: Cib, node: str, now: datetime) -> dict[str, GraphAction] | None:
+def _starts(cib: Cib, gone: str, now: datetime) -> dict[str, GraphAction]:
+    return {a.resource: a for a in reversed(schedule(cib, now).actions) if a.task == "start" and a.node != gone}
+
+
+def _unless_it_fails(cib: Cib, node: str, now: datetime, full: Collection[str]) -> dict[str, GraphAction] | None:
     try:
-        return successors(cib, node, now)
+        return successors(cib, node, now, full)
     except Exception:  # what is parked stays so, until the next look
         log.exception("scheduler_failed")
         return None
@@ -168,9 +192,11 @@ class Parking:
         self._down_at: dict[str, float] = {}  # node: when it was last seen to be down, in monotonic seconds
         self._unsettled: set[str] = set()  # resources whose standby gives way to a better one, or to a new one
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
+        self._room = Room(parts.cluster_name, parts.clock)
+        self._crowded: dict[str, str] = {}  # resource: the node on which none is, for lack of room
         self._under_way: object = None  # as it was last seen, and since when it is so
         self._under_way_since = -inf
-        self._successors: dict[tuple[str, bool], tuple[Cib, _Answer]] = {}  # see `_without`
+        self._successors: dict[_Question, tuple[Cib, _Answer]] = {}
         self._asked_at = -inf  # since when these answers were gathered
         self._replaced_at: dict[str, float] = {}  # resource: when a useless standby of it was last sent away
         self._cleared = 0  # the number of the last transition whose way was cleared
@@ -196,6 +222,18 @@ class Parking:
     def wanted(self) -> dict[str, str]:
         """The node on which a pod of each resource should be parked."""
         return dict(self._wanted)
+
+    def findings(self) -> Iterator[Finding]:
+        """For the status: the nodes that have no room for the standbys that belong there."""
+        for node in sorted(set(self._crowded.values())):
+            names = sorted(resource for resource, there in self._crowded.items() if there == node)
+            more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+            text = (
+                f"node {node} has no room for a standby of {', '.join(names[:_NAMED])}{more}: it is near its kubelet's "
+                "limit of pods, and no other node would take over. A failover takes up to 10 s longer; raise "
+                "`maxPods` there, or add a node"
+            )
+            yield Finding("standby-no-room", text, node=node)
 
     def clear_the_way(self) -> None:
         """When a transition begins: send away parked pods that would win a disk which is not meant for them.
@@ -243,6 +281,7 @@ class Parking:
         if orders != self._looked_by or (is_due and not self._left):
             self._looked_by, self._looked_when, self._looked_at = orders, situation, began
             self._forget_old_answers(began)
+            self._room.count(self._cache, nodes, self._executor.busy())
             active = self._active()
             wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]
             self._left = deque(wanted)
@@ -259,15 +298,16 @@ class Parking:
         by_the_clock = self._cluster.configured.dated and now - self._asked_at >= _BY_THE_CLOCK_S
         if by_the_clock:
             self._asked_at = now
-        for (node, ruled), (cib, answer) in list(self._successors.items()):
+        for (node, ruled, full), (cib, answer) in list(self._successors.items()):
             has_failed = answer.done() and answer.result() is None
             if by_the_clock or has_failed or cib is not self._cluster.cib(ruled=ruled):
                 answer.cancel()
-                del self._successors[node, ruled]
+                del self._successors[node, ruled, full]
 
     def _forget_others(self, looked_after: Collection[str]) -> None:
         self._unsettled.intersection_update(looked_after)
         self._wanted = {resource: node for resource, node in self._wanted.items() if resource in looked_after}
+        self._crowded = {resource: node for resource, node in self._crowded.items() if resource in looked_after}
         for pod in self._parked():
             if instance_of(pod) not in looked_after:
                 self._send_away(pod)  # there is nothing that it could take over: it would just start
@@ -310,7 +350,7 @@ class Parking:
         wanted = None
         if all(self._is_safe(pod, cache) for pod in pods):
             for ruled in (True, False) if self._cluster_state.rules else (True,):
-                if not (answer := self._without(active[0], ruled=ruled)).done():
+                if not (answer := self._answer_for(primitive.id, active[0], ruled=ruled)).done():
                     return False
                 if (starts := answer.result()) is None:
                     return True
@@ -321,15 +361,16 @@ class Parking:
 
     def _keep_parked(self, primitive: Primitive, pods: Sequence[Obj], wanted: GraphAction | None, cache: Cache) -> None:
         """wanted: the start that would follow the loss of its node."""
-        if wanted is None:
-            self._wanted.pop(primitive.id, None)
-        else:
-            self._wanted[primitive.id] = wanted.node
+        has_room = wanted is not None and wanted.node not in self._room.full_for(primitive.id)
+        self._wanted.pop(primitive.id, None)
+        self._crowded.pop(primitive.id, None)
+        if wanted is not None:
+            (self._wanted if has_room else self._crowded)[primitive.id] = wanted.node
         parked, warm = {node_of(pod) for pod in pods if is_parked(pod)}, self._warm(pods, cache)
         staying = {node_of(pod) for pod in pods if is_parked(pod) and not is_terminating(pod)}
         ended = {node_of(pod) for pod in pods if has_ended(pod)}
         warming = [node for node in sorted(staying.difference(warm, ended)) if self._may_warm(node)]
-        able = wanted is not None and self._could_mount(wanted.node, pods, cache)
+        able = wanted is not None and has_room and self._could_mount(wanted.node, pods, cache)
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
         is_unsettled = len(stay) > 1 or bool((stay & parked) - staying)
         (self._unsettled.add if is_unsettled else self._unsettled.discard)(primitive.id)
@@ -337,6 +378,7 @@ class Parking:
             self._order("unpark", node, primitive.id, primitive.agent, values_of(primitive))
         if wanted is None or not able:
             return
+        self._room.take(wanted.node, primitive.id)
         # Of one that is there the agent reads the events, and sends it away if its kubelet refuses it the disk.
         there = [pod for pod in pods if node_of(pod) == wanted.node and is_parked(pod)]
         if not there or self._unseen_for_s(wanted.node, cache) < _UNSURE_S or self._is_to_replace(primitive, there[0]):
@@ -356,16 +398,23 @@ class Parking:
         self._replaced_at[primitive.id] = self._clock()
         return True
 
-    def _without(self, node: str, *, ruled: bool) -> _Answer:
+    def _answer_for(self, resource: str, node: str, *, ruled: bool) -> _Answer:
+        """Where a resource would go without its node. Full nodes make it another question, and a costlier one: that is
+        asked only for what would go to one of them."""
+        answer, full = self._without(node, ruled=ruled), self._room.full_for(resource)
+        best = (answer.result() or {}).get(resource) if answer.done() else None
+        return self._without(node, ruled=ruled, full=full) if best is not None and best.node in full else answer
+
+    def _without(self, node: str, *, ruled: bool, full: frozenset[str] = frozenset()) -> _Answer:
         """`successors`: one answer does for all that runs on a node until all were looked after, and from then on for
         as long as nothing changes."""
-        if (node, ruled) not in self._successors:
+        if (node, ruled, full) not in self._successors:
             cib = self._cluster.cib(ruled=ruled)
-            self._successors[node, ruled] = (
+            self._successors[node, ruled, full] = (
                 cib,
-                self._submit(partial(_unless_it_fails, cib, node, self._cluster.time())),
+                self._submit(partial(_unless_it_fails, cib, node, self._cluster.time(), full)),
             )
-        return self._successors[node, ruled][1]
+        return self._successors[node, ruled, full][1]
 
     def _may_warm(self, node: str) -> bool:
         return self._cluster_state.membership(node) in UP and not self._observations.host(node).kubelet

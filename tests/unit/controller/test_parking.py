@@ -793,3 +793,91 @@ def test_a_scheduler_that_has_failed_sends_no_standby_away_and_is_asked_again(mo
     pods.nodes.pop("n2")
     world.time += 10
     assert orders(world, pods, parking) == [("park", "n2")]
+
+
+# --- room on a node ------------------------------------------------------------------------------------------------
+
+THEN_N3 = THEN_N2 + "  - location: {resource: db, node: n3, score: 10}\n"
+
+
+class Crowd(Pods):
+    """Each kubelet takes ten pods."""
+
+    def __init__(self, *pods: dict[str, Any], **others: int) -> None:
+        """others: by node, how many pods of somebody else's it has."""
+        super().__init__()
+        self.pods = list(pods)
+        for node, count in others.items():
+            self.pods += [
+                {"metadata": {"name": f"web{n}", "uid": f"{node}-{n}"}, "spec": {"nodeName": node}}
+                for n in range(count)
+            ]
+
+    def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
+        return {"status": {"allocatable": {"pods": "10"}}} if kind is NODE else super().get(kind, name, namespace)
+
+    def list(self, kind: object, namespace: object = None, labels: Mapping[str, str] | None = None) -> list[Any]:
+        return [pod for pod in self.pods if (labels or {}).items() <= pod["metadata"].get("labels", {}).items()]
+
+
+@pytest.mark.parametrize(("others", "node"), [(8, "n2"), (9, "n3")])
+def test_a_standby_leaves_room_for_starts_and_waits_on_the_next_best_node(others: int, node: str) -> None:
+    assert orders(at_rest(text=THEN_N3), Crowd(_pod("n1", parked=False), n2=others)) == [("park", node)]
+
+
+def test_a_standby_keeps_its_place_on_a_node_that_has_filled_up() -> None:
+    assert orders(at_rest(text=THEN_N3), Crowd(_pod("n1", parked=False), _pod("n2", parked=True), n2=9)) == []
+
+
+def test_pods_that_have_ended_take_no_room() -> None:
+    pods = Crowd(_pod("n1", parked=False), n2=9)
+    pods.pods[-1]["status"] = {"phase": "Succeeded"}
+    assert orders(at_rest(text=THEN_N3), pods) == [("park", "n2")]
+
+
+def test_no_standby_waits_where_the_resource_would_not_stay_and_the_status_says_why() -> None:
+    world = at_rest(text=THEN_N3.replace("agent: pod,", "agent: pod, meta: {resource-stickiness: 0},"))
+    pods = Crowd(_pod("n1", parked=False), n2=9)
+    parking = parking_of(world, pods)
+    assert orders(world, pods, parking) == []
+    (finding,) = parking.findings()
+    assert (finding.code, finding.node, parking.wanted()) == ("standby-no-room", "n2", {})
+    assert finding.text.startswith("node n2 has no room for a standby of db")
+    pods.pods.pop()
+    world.time += 10
+    assert (orders(world, pods, parking), list(parking.findings())) == ([("park", "n2")], [])
+
+
+def test_standbys_that_are_ordered_count_before_their_pods_are_seen() -> None:
+    names = [f"db{n}" for n in range(5)]
+    text = "cluster: test\nnodes: [n1, n2, n3]\nresources:\n"
+    text += "".join(f"  - {{id: {name}, agent: pod, params: {{image: db}}}}\n" for name in names)
+    text += "constraints:\n"
+    for node, score in (("n1", 50), ("n2", 20)):
+        text += "".join(f"  - location: {{resource: {name}, node: {node}, score: {score}}}\n" for name in names)
+    world, pods = World.at_rest(text), Crowd(n2=7, n3=8)
+    for name in names:
+        pods.pods.append(_pod("n1", parked=False))
+        pods.pods[-1]["metadata"] |= {"name": f"{name}-n1", "labels": LABELS | {"hamgr.io/resource": name}}
+    parking = parking_of(world, pods)
+    for _ in range(2):
+        parking.advance()
+        world.time += 10
+    assert {(op.name, op.node) for op in world.ops("park")} == {("db0", "n2"), ("db1", "n2"), ("db2", "n3")}
+    (finding,) = parking.findings()
+    assert "of db3, db4:" in finding.text
+
+
+def test_a_kubelet_that_has_refused_a_pod_for_its_limit_is_left_alone_for_ten_minutes() -> None:
+    """Most of its pods are none that hamgr watches."""
+    refused = _pod("n2", parked=True)
+    refused["status"] |= {"phase": "Failed", "reason": "OutOfpods"}
+    world, pods = at_rest("n3"), Crowd(_pod("n1", parked=False), refused)
+    parking = parking_of(world, pods)
+    assert orders(world, pods, parking) == [("unpark", "n2")]
+    pods.pods.remove(refused)
+    world.executor.in_flight.clear()
+    world.time += 590
+    assert orders(world, pods, parking) == []
+    world.time += 10
+    assert orders(world, pods, parking) == [("park", "n2")]
