@@ -137,7 +137,8 @@ class Patience:
                 min(lasted, access(ctx).cache.back_for_s(POD) - _REPORTS_AGAIN_S), lasted - _OUTAGES_ADD_S, 0.0
             )
         if lasted < grace:
-            return ActionResult(Ocf.OK, f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)", heard=answer.heard)
+            why = f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)"
+            return ActionResult(Ocf.OK, why, heard=answer.heard, waiting=not ctx.interval_ms)
         why = f"{answer.trouble}; this has lasted longer than {grace:g} s"
         return ActionResult(Ocf.ERR_GENERIC, why, heard=answer.heard)
 

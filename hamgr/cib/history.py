@@ -304,6 +304,11 @@ def is_being_stopped(entry: ResourceHistory) -> bool:
     return any(op.op_status == PENDING and op.operation == "stop" for op in entry.ops)
 
 
+def is_being_started(entry: ResourceHistory) -> bool:
+    """The same of a start."""
+    return any(op.op_status == PENDING and op.operation == "start" for op in entry.ops)
+
+
 def _is_under_way(entry: ResourceHistory) -> bool:
     return any(op.op_status == PENDING for op in entry.ops)
 

@@ -104,7 +104,7 @@ class Leader:
         self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standby_of)
         self._refusals = Refusals(parts.clock)
         self._results = OperationResults(
-            *(parts, self._actions, self.waiting, self._refusals, self._standby_preference),
+            *(parts, self._actions, self.waiting, self._refusals, self._standby_preference, self._history_repair),
             fenced=lambda: [record.target.node for record in fences.running],
         )
         self._start_rules = StartRules(parts, disks, self.waiting, fences)

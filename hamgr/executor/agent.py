@@ -36,7 +36,8 @@ class ActionResult:
     ``waiting``: of a start that has begun nothing, since something outside is missing: it is no failure, and is tried
     again once the action ``may-start`` (`Agent.may_start`) says that it may be. Of a promotion or demotion that was
     refused: the instance has the role that it had before, whatever was begun is undone. That is no failure either: the
-    scheduler is asked again, at once when the attributes say something new (such as a promotion score).
+    scheduler is asked again, at once when the attributes say something new (such as a promotion score). Of a probe that
+    says OK: the instance is there and does not serve yet; if its start was interrupted, that is made again.
     ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event.
     """
 

@@ -18,12 +18,14 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import CORDONED
 from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.transition.clients_first import is_left_to_clients
 from hamgr.controller.transition.disk_order import holder, holds_disk
 from hamgr.controller.transition.followers import by_its_start
 from hamgr.controller.transition.last_start import found
+from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import ExecStatus, Ocf
@@ -47,6 +49,7 @@ class OperationResults:
         waiting: Waiting,
         refusals: Refusals,
         standby_preference: StandbyPreference,
+        history_repair: HistoryRepair,
         fenced: Callable[[], Collection[str]],
     ) -> None:
         """fenced: the nodes where something is being fenced."""
@@ -61,6 +64,7 @@ class OperationResults:
         self._waiting = waiting
         self._refusals = refusals
         self._standby_preference = standby_preference
+        self._history_repair = history_repair
 
     def take(self, result: OpResult) -> None:
         """Record an action's result and go on with the graph, or leave it."""
@@ -86,7 +90,7 @@ class OperationResults:
         if action is not None and found(action, int(result.rc)):
             result = self._whose(action, result)
         executed = self._actions.executed(run, action, result)
-        if result.waiting and run is not None and action is not None:
+        if result.waiting and run is not None and action is not None and not is_probe(action):
             (self._note_waiting if result.op.task == "start" else self._note_refused)(run, action, executed, result)
             return
         if result.op.interval_ms and has_failed(executed) and self._is_being_ended(result.op):
@@ -94,6 +98,8 @@ class OperationResults:
             self._executor.report_again(result.op)
             return
         self._record(action, executed, result)
+        if action is not None and is_probe(action):
+            self._history_repair.note_probed(executed, comes_up=result.waiting and result.rc is Ocf.OK)
         self._go_on(run, action, executed, result)
 
     def _is_being_ended(self, op: Op) -> bool:
@@ -141,9 +147,8 @@ class OperationResults:
     def _is_unsure(self, action: GraphAction, executed: Result) -> bool:
         """Whether a probe has failed: then the instance is stopped, and by what it was looked for with, unless there is
         a start on record. It may be gone from the file by now."""
-        is_probe = action.task == "monitor" and not action.interval_ms
         known = history.last_start(self._cluster_state.state(executed.node), executed.resource)
-        return is_probe and has_failed(executed) and known is None
+        return is_probe(action) and has_failed(executed) and known is None
 
     def _go_on(self, run: TransitionRun | None, action: GraphAction | None, executed: Result, result: OpResult) -> None:
         failed = has_failed(executed)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from dataclasses import replace
 from functools import partial
 
 from hamgr.cib import history
+from hamgr.cib.history import Result
 from hamgr.cib.model import ResourceHistory
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.state.cluster_state import ClusterState
@@ -28,10 +30,26 @@ class HistoryRepair:
         self._cluster_state = cluster_state
         self._recorder = recorder
         self._unwatched: set[str] = set()  # nodes whose monitors were ended, though the records still have them
+        self._interrupted: set[tuple[str, str]] = set()  # node and resource of starts whose end a probe is to tell
+        self._resumed: set[int] = set()  # call ids of starts that are on record as under way, to be made again
 
     def note_unwatched(self, node: str) -> None:
         """Monitors on that node were ended, some of them at least."""
         self._unwatched.add(node)
+
+    def note_probed(self, probe: Result, *, comes_up: bool) -> None:
+        """A probe is on record. comes_up: what it has found does not serve yet.
+
+        If its start was interrupted, that is on record as under way again, so that the scheduler orders it anew and has
+        others wait for it. Counted as started, a database in its crash recovery would have only a monitor's patience.
+        """
+        was_interrupted = (probe.node, probe.resource) in self._interrupted
+        self._interrupted.discard((probe.node, probe.resource))
+        started = history.last_start(self._cluster_state.state(probe.node), probe.resource)
+        if was_interrupted and comes_up and started is not None and started.digest == probe.op_digest:
+            start = replace(probe, operation="start", status=history.PENDING, target_rc=0)
+            self._cluster_state.update(probe.node, partial(history.record_result, result=start))
+            self._resumed.add(start.call_id)
 
     def forget_what_the_last_leader_ran(self) -> None:
         """Recurring operations ended with it, and how its operations in flight ended nobody knows: those are probed."""
@@ -54,7 +72,17 @@ class HistoryRepair:
             if node in self._unwatched:
                 self._unwatched.remove(node)
                 self._cluster_state.update(node, history.forget_recurring)
-            self._forget_pending(node, {name for where, name in flying if where == node})
+            self._forget_pending(node, {name for where, name in flying if where == node} | self._to_resume(node))
+
+    def _to_resume(self, node: str) -> set[str]:
+        """The resources whose start is still to be made again. Not by another definition: it would pass for that."""
+        state = self._cluster_state.state(node)
+        return {
+            entry.id
+            for entry in state.resources
+            if any(op.call_id in self._resumed for op in entry.ops) and history.is_being_started(entry)
+            if self._findable(entry) and not history.is_outdated(state, entry.id)
+        }
 
     def keep(self, actions: Collection[GraphAction]) -> bool:
         """Have on record as running what a transition would take off the records though nobody has looked for it. True:
@@ -86,8 +114,10 @@ class HistoryRepair:
         return bool(kept)
 
     def _forget_pending(self, node: str, under_way: Collection[str] = ()) -> None:
-        state, probed, assumed = history.forget_pending(self._cluster_state.state(node), self._findable, under_way)
+        before = self._cluster_state.state(node)
+        state, probed, assumed = history.forget_pending(before, self._findable, under_way)
         self._cluster_state.set_state(state)
+        self._interrupted |= {(node, h.id) for h in before.resources if h.id in probed and history.is_being_started(h)}
         for resource in probed:
             text = f"how the last operation on {resource} ended is not known: {node} is probed"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -86,6 +87,15 @@ def pod(ready: str = "True", containers: str = "True", state: Mapping[str, Any] 
 def crashing(back_off: str, uid: str = "u1") -> Any:
     text = f"back-off {back_off} restarting failed container=main pod=db-n1_default(u1)"
     return pod("False", "False", {"waiting": {"reason": "CrashLoopBackOff", "message": text}}, uid)
+
+
+def test_a_probe_says_of_a_pod_that_is_given_time_that_it_does_not_serve_yet(world: World) -> None:
+    unready = pod("False", "False")
+    assert (world.judge(unready).rc, world.judge(unready).waiting) == (Ocf.OK, True)
+    assert world.judge(pod(), Answer(trouble="it refuses connections")).waiting
+    monitor = replace(world.context(), interval_ms=10_000)
+    assert not world.patience.judge(monitor, unready, judge_pod(unready), Answer()).waiting
+    assert not world.judge(pod()).waiting
 
 
 def test_a_report_from_before_an_outage_is_not_held_against_a_pod(world: World) -> None:
