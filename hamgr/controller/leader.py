@@ -134,6 +134,7 @@ class Leader:
             self._history_repair.forget_what_the_last_leader_ran()
         self.waiting.forget()
         assert self._cluster.configuration is not None
+        self._forget_overrides(self._cluster.configuration)
         attributes: dict[str, Mapping[str, str]] = {n.name: attributes_of(n) for n in self._cluster.configuration.nodes}
         for node, values in attributes.items():
             self._cluster_state.set_configured(node, values)
@@ -144,6 +145,14 @@ class Leader:
         self._fence_progress.settle()
         self._publish_peers()  # somebody may ask for a switchover before the first round
         self.node_monitor.ask_witnesses()
+
+    def _forget_overrides(self, configuration: Cib) -> None:
+        before = self._cluster_state.overrides
+        kept = before.of_configured(configuration)
+        if gone := sorted(before.entries().keys() - kept.entries().keys()):
+            self._cluster_state.set_overrides(kept)
+            text = f"what was ordered about resources that have left the cluster file is forgotten: {', '.join(gone)}"
+            self._recorder.emit("overrides_forgotten", text)
 
     def operation_ended(self, result: OpResult) -> None:
         """Record an action's result and go on with the transition, or leave it; see `catch_up`."""

@@ -10,10 +10,11 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Bundle, Cib, Clone, Group, Location, Node, NvSet, Primitive, Resource, Ticket
 from hamgr.cib.scores import INFINITY
 from hamgr.cib.typed import checked
-from hamgr.controller.tree import whole_of
+from hamgr.controller.tree import tree, whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
 
@@ -148,6 +149,16 @@ class Overrides:
         locations = {key: entry for key, entry in self.locations.items() if entry.node != node}
         nodes = {name: values for name, values in self.nodes.items() if name != node}
         return replace(self, locations=locations, nodes=nodes)
+
+    def of_configured(self, cib: Cib) -> Overrides:
+        """Without what is about resources that the configuration does not have: a later one may get the same name."""
+        known = {part.id for top in cib.resources for part in tree(top)}
+        return replace(
+            self,
+            locations={key: entry for key, entry in self.locations.items() if base_of(entry.resource) in known},
+            resources={name: values for name, values in self.resources.items() if base_of(name) in known},
+            orders=tuple(order for order in self.orders if base_of(order.resource) in known),
+        )
 
     def node_attribute(self, node: str, name: str, value: str | None) -> Overrides:
         """With a permanent node attribute set, or removed (None)."""

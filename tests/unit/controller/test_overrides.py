@@ -7,7 +7,7 @@ import json
 from hamgr.cib.model import Agent, Cib, Clone, Group, Location, Node, NvSet, Primitive
 from hamgr.cib.rules import Context, values
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.state.overrides import Overrides
+from hamgr.controller.state.overrides import Order, Overrides
 
 AGENT = Agent("ocf", "dummy", "hamgr")
 CIB = Cib(
@@ -90,3 +90,10 @@ def test_overrides_survive_the_way_through_json() -> None:
     overrides = overrides.resource_meta("web", "target-role", "Stopped").option("maintenance-mode", "true")
     assert Overrides.from_json(json.loads(json.dumps(overrides.to_json()))) == overrides
     assert Overrides.from_json({}) == Overrides()
+
+
+def test_only_what_is_about_a_resource_that_is_not_configured_goes_with_the_configuration() -> None:
+    kept = Overrides().ban("web", "n1").prefer("ping-clone", "n2").resource_meta("app", "is-managed", "false")
+    kept = kept.ordered(Order("ping:1", "reseed", "1")).node_attribute("n1", "standby", "on").option("a", "b")
+    more = kept.ban("db", "n1").resource_meta("db", "target-role", "Stopped").ordered(Order("db:1", "reseed", "1"))
+    assert more.of_configured(CIB) == kept
