@@ -27,6 +27,7 @@ _ASK_S = 2.0  # well below a monitor's timeout: a hung API server must not look 
 _REREAD_S = 2.0
 _RETRY_S = 0.25
 _TO_STAND_BACK_S = 15.0  # for a start to end its own pod and give back its disk
+_LATE_S = 60.0  # after an outage of the API server, until all watches are back: 41 s were seen
 _REJUDGE_S = 0.01  # the first pause after a conflict: another writer was faster, by a moment as a rule
 
 
@@ -111,6 +112,11 @@ def no_kubelet(ctx: ActionContext) -> str:
     """That the node's kubelet starts and stops nothing, and why; empty: nothing is known against it."""
     why = ctx.host(ctx.node).kubelet
     return f"the kubelet of {ctx.node} does not work: {why}" if why else ""
+
+
+def may_be_late(ctx: ActionContext) -> bool:
+    """Whether a kubelet may not have heard of a deletion yet, since the API server was away a moment ago."""
+    return access(ctx).cache.back_for_s(POD) < _LATE_S
 
 
 def why_held(ctx: ActionContext, volume: Volume, node: str) -> str:

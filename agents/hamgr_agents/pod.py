@@ -84,6 +84,7 @@ from hamgr_agents.observation import (
     clearing,
     find_rival,
     look_up,
+    may_be_late,
     no_kubelet,
     settle,
     volume_behind,
@@ -634,6 +635,8 @@ class PodAgent(Agent):
 
         def hangs(uid: str) -> bool:
             """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
+            if uid != hung and may_be_late(ctx):
+                return False
             since, bound_s = (told_at, _HUNG_S) if uid == hung else (killed_at, _KILLED_S)
             return min(ctx.clock() - since.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= bound_s
 
@@ -653,7 +656,8 @@ class PodAgent(Agent):
                     if grace_s < grace_of(pod) and not is_terminating(pod):  # a kubelet may keep to the first grace
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 told_at.setdefault(uid_of(pod), ctx.clock())
-                return f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
+                why = f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
+                return Due(f"{why}; the API server was away", self.recheck_s, outside=True) if may_be_late(ctx) else why
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
                 return _left_to_kubelet(ctx, f"pod {name} was {_UNCONFIRMED}: {held}")
             return ActionResult(Ocf.OK)

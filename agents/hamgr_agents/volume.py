@@ -72,6 +72,7 @@ from hamgr_agents.observation import (
     dead_mount,
     find_rival,
     look_up,
+    may_be_late,
     no_kubelet,
     settle,
     volume_behind,
@@ -87,6 +88,8 @@ _TELL_S = 1.0  # for which a write to a Node waits for the one before it
 _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer causes no event here
 _ASK_USER_S = 0.5  # how often a foreign pod is looked for, which may run for hours
 _ASK_DRIVER_S = 1.0  # how often a detach, which may take a minute, is looked at: its end causes an event
+_SLOW = 1 / 6  # of a stop's timeout: about a detach that is faster nobody is asked, or told
+_HANGS = 5  # times that timeout
 
 
 class VolumeAgent(Agent):
@@ -467,7 +470,8 @@ class VolumeAgent(Agent):
         here = next((a for a in attachments(kube, volume) if a.node == ctx.node), None)
         if here is not None and here.leaving:
             pause_s = _ASK_DRIVER_S if ctx.left_s() > 2 * _ASK_DRIVER_S else _ASK_NODE_S  # a former disk is not watched
-            return Due(f"the driver has not confirmed the detachment{_said(here.detach_error)}", pause_s)
+            why = f"the driver has not confirmed the detachment{_said(here.detach_error)}"
+            return Due(why, pause_s, outside=_is_only_slow(ctx, volume, here))
         if users := _users_on(ctx, ctx.node):
             return self._step_towards_end(ctx, volume, users)
         if here is None and attach_required(kube, volume.driver):
@@ -522,8 +526,17 @@ def _is_no_fault(ctx: ActionContext, volume: Volume, user: Obj) -> bool:
     if no_kubelet(ctx) or (disk is not None and disk.read_only):
         return False
     if is_terminating(user):
-        return is_in_grace(user, datetime.now(UTC))
+        return is_in_grace(user, datetime.now(UTC)) or may_be_late(ctx)
     return is_foreign(user, ctx.cluster) and ctx.number is None
+
+
+def _is_only_slow(ctx: ActionContext, volume: Volume, leaving: Attachment) -> bool:
+    """Whether a detach that lasts is no reason to fence the node, which works and has let go of the disk: a fence would
+    wait for the same detach. One that hangs is, since some end only when the machine is off."""
+    lasts_s = (datetime.now(UTC) - datetime.fromisoformat(leaving.deleted_at)).total_seconds()
+    if not _SLOW * ctx.timeout_s <= lasts_s < _HANGS * ctx.timeout_s or no_kubelet(ctx):
+        return False
+    return not _users_on(ctx, ctx.node) and not why_held(ctx, volume, ctx.node)
 
 
 def _was_parked(ctx: ActionContext, pod: Obj) -> bool:

@@ -198,6 +198,7 @@ class Attachment:
     revision: str = ""
     attach_error: str = ""
     detach_error: str = ""
+    deleted_at: str = ""  # RFC 3339, by the API server's clock
 
 
 def attachment_of(va: Mapping[str, Any]) -> Attachment:
@@ -212,6 +213,7 @@ def attachment_of(va: Mapping[str, Any]) -> Attachment:
         revision=revision_of(va),
         attach_error=str((status.get("attachError") or {}).get("message") or ""),
         detach_error=str((status.get("detachError") or {}).get("message") or ""),
+        deleted_at=str(va["metadata"].get("deletionTimestamp") or ""),
     )
 
 

@@ -1010,6 +1010,25 @@ def test_a_pod_that_hangs_has_its_time_from_when_it_is_told_to_stop(
     assert agent.perform("stop", ctx).rc is Ocf.OK
 
 
+@pytest.mark.parametrize("back_for_s", [30.0, 61.0])
+def test_a_kubelet_that_is_late_after_an_outage_of_the_api_server_fails_no_stop(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch, back_for_s: float
+) -> None:
+    assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
+    world.script.stubborn.add("db-n1")
+    monkeypatch.setattr(Cache, "back_for_s", lambda *_: back_for_s)
+    monkeypatch.setattr(agent, "grace_s", lambda *_: 1)
+    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 0.1)
+    said: list[str] = []
+    if back_for_s > 60:
+        result = agent.perform("stop", replace(context("db", "n1", template=PLAIN), held_up=said.append))
+        assert ("its processes do not end" in result.reason, any(said)) == (True, False)
+        return
+    with pytest.raises(ActionTimeout, match="has not confirmed that"):
+        agent.perform("stop", replace(context("db", "n1", timeout_s=5, template=PLAIN), held_up=said.append))
+    assert all(said)
+
+
 def test_what_nothing_is_known_of_is_stopped_where_its_labels_are_found(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:

@@ -6,7 +6,9 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -320,7 +322,7 @@ def test_stop_refuses_while_a_pod_uses_the_disk_and_blames_no_node_for_a_foreign
 
 @pytest.mark.parametrize("cluster", ["test", "other"])
 def test_the_grace_period_of_a_pod_does_not_count_against_the_stop_of_its_disk(
-    world: ScriptedCluster, context: Context, cluster: str
+    world: ScriptedCluster, context: Context, cluster: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As when a leader has taken over in the middle of a long shutdown."""
     volume = world.add_volume("data")
@@ -339,6 +341,8 @@ def test_the_grace_period_of_a_pod_does_not_count_against_the_stop_of_its_disk(
 
     assert is_held_up(300)
     wait_until(lambda: not is_held_up(1))
+    monkeypatch.setattr(Cache, "back_for_s", lambda *_: 30.0)
+    assert is_held_up(1), "after an outage of the API server its kubelet may not have heard of it yet"
 
 
 def test_stop_ends_a_parked_pod_that_came_alive_with_the_disk(world: ScriptedCluster, context: Context) -> None:
@@ -432,6 +436,41 @@ def test_a_detach_that_does_not_end_fails_the_stop(world: ScriptedCluster, conte
     world.script.not_detaching = True
     with pytest.raises(ActionTimeout, match="the driver has not confirmed the detachment"):
         AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
+
+
+@pytest.mark.parametrize(
+    ("lasts_s", "unmounted", "host", "is_held_up"),
+    [
+        (0, True, HostView(), False),
+        (50, True, HostView(), True),
+        (290, True, HostView(), True),
+        (310, True, HostView(), False),
+        (50, False, HostView(), False),
+        (50, True, HostView(kubelet="it does not answer"), False),
+    ],
+)
+def test_a_slow_detach_is_no_fault_of_a_node_that_works_and_has_let_go_until_it_hangs(
+    world: ScriptedCluster,
+    context: Context,
+    monkeypatch: pytest.MonkeyPatch,
+    lasts_s: int,
+    unmounted: bool,
+    host: HostView,
+    is_held_up: bool,
+) -> None:
+    volume = world.add_volume("data")
+    assert AGENT.perform("start", context("disk", "n1", claim="data")).rc is Ocf.OK
+    world.script.not_detaching = True
+    detach(world.kube, volume)
+    then = datetime.now(UTC) + timedelta(seconds=lasts_s)
+    clock = SimpleNamespace(now=lambda _zone: then, fromisoformat=datetime.fromisoformat)
+    monkeypatch.setattr("hamgr_agents.volume.datetime", clock)
+    monkeypatch.setattr("hamgr_agents.observation.in_use", lambda _node: [volume.unique_name])
+    said: list[str] = []
+    ctx = context("disk", "n1", timeout_s=1, claim="data", unmounted=lambda *_: unmounted)
+    with pytest.raises(ActionTimeout, match="the driver has not confirmed the detachment"):
+        AGENT.perform("stop", replace(ctx, timeout_s=60, held_up=said.append, host=lambda _: host))
+    assert {bool(why) for why in said} == {is_held_up}
 
 
 def test_a_slow_detach_is_not_asked_after_ten_times_a_second(
