@@ -52,6 +52,11 @@ class Result:
     renewed: bool = False  # of a find: the instance was brought there, and what had failed before is over
 
     @property
+    def is_probe(self) -> bool:
+        """Whether it has looked once whether the resource runs."""
+        return self.operation == "monitor" and not self.interval_ms
+
+    @property
     def failed(self) -> bool:
         """Whether it did something else than expected; cancelled and pending operations did not fail."""
         if self.status in (CANCELLED, PENDING):
@@ -118,7 +123,7 @@ def record_result(state: NodeState, result: Result, start_failure_is_fatal: bool
         failure = replace(record, id=f"{result.resource}_last_failure_0")
         entries = [failure] if result.interval_ms else [record, failure]
     state = _with_entries(state, result.resource, result.agent, entries)
-    if result.failed and result.status != PENDING and not _is_probe(result):
+    if result.failed and result.status != PENDING and not result.is_probe:
         state = _count_failure(state, result, start_failure_is_fatal)
     return state
 
@@ -164,10 +169,6 @@ def _start_before(found: Result) -> OpRecord:
 def with_entry(state: NodeState, result: Result) -> NodeState:
     """A node's state with the bare entry for a result, whatever the result was."""
     return _with_entries(state, result.resource, result.agent, [to_record(result)])
-
-
-def _is_probe(result: Result) -> bool:
-    return result.operation == "monitor" and result.interval_ms == 0
 
 
 def _with_entries(state: NodeState, resource: str, agent: Agent, entries: list[OpRecord]) -> NodeState:

@@ -32,6 +32,9 @@ class Ocf(IntEnum):
         return _OF_PROMOTED.get(self, self)
 
 
+RUNS = (Ocf.OK, Ocf.RUNNING_PROMOTED, Ocf.DEGRADED, Ocf.DEGRADED_PROMOTED)
+"""What is said of an instance that serves, also with something the matter that no move would cure."""
+
 _OF_PROMOTED = {
     Ocf.OK: Ocf.RUNNING_PROMOTED,
     Ocf.ERR_GENERIC: Ocf.FAILED_PROMOTED,

@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
+from hamgr.cib.history import set_attributes
+from hamgr.cib.model import NodeState
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 
@@ -33,6 +35,7 @@ __all__ = [
     "attributes_of",
     "is_in_step",
     "promotion_score",
+    "without_attributes",
 ]
 
 STATE, READS, WRITES = "state-", "reads-", "writes-"
@@ -154,3 +157,8 @@ def _score(instance: str, attributes: Mapping[str, str]) -> int:
 def attributes_of(instance: str) -> tuple[str, ...]:
     """The names of the node attributes that an instance's agent sets: they go when it is stopped there."""
     return (*promotion_score(instance, None), *(f"{prefix}{instance}" for prefix in PREFIXES))
+
+
+def without_attributes(state: NodeState, instance: str) -> NodeState:
+    """A node's state without those."""
+    return set_attributes(state, dict.fromkeys(attributes_of(instance)))

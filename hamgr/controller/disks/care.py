@@ -193,9 +193,9 @@ class DiskCare:
         self._spared.clear()
 
         def stays(resource: str, node: str) -> bool:
-            if resource in active(node):
+            if is_active := resource in active(node):
                 self._spared.add((resource, node))
-            return resource in active(node)
+            return is_active
 
         bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
         if bars != self._cluster_state.bars:

@@ -28,13 +28,12 @@ from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
-from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import PREFIXES, SAVED, SEED, attributes_of, is_in_step
+from hamgr.executor.sets import PREFIXES, SAVED, SEED, is_in_step, without_attributes
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
-_RUNS = (Ocf.OK, Ocf.RUNNING_PROMOTED, Ocf.DEGRADED, Ocf.DEGRADED_PROMOTED)
 
 log = structlog.get_logger(__name__)
 
@@ -141,7 +140,7 @@ class OperationResults:
     def _start_in_doubt(self, executed: Result) -> Started | None:
         """Of a probe that has found an instance whose history was dropped: with what that was started, if known."""
         started = history.last_start(self._cluster_state.state(executed.node), executed.resource)
-        is_find = executed.operation == "monitor" and not executed.interval_ms and executed.rc in _RUNS
+        is_find = executed.is_probe and executed.rc in RUNS
         return started if is_find and started is not None and started.digest else None
 
     def _is_unsure(self, action: GraphAction, executed: Result) -> bool:
@@ -158,8 +157,7 @@ class OperationResults:
         if failed and result.op.interval_ms:
             self._standby_preference.note_failure(result.op.name, result.op.node)
         if not failed and result.op.task == "stop":
-            gone = dict.fromkeys(attributes_of(result.op.name))
-            self._cluster_state.update(result.op.node, lambda state: history.set_attributes(state, gone))
+            self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))
         if result.op.task == "start" and run is not None:
             failure = f"the start of {result.op.name} on {result.op.node} has failed: {result.reason}"
             self._waiting.end(result.op.name, failure if failed else "", run.began)

@@ -20,6 +20,7 @@ from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.templates import listed_in, spec_in
 from hamgr.controller.tree import is_unique, primitives, tree, values_of
+from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
@@ -42,7 +43,6 @@ _NOT_ASKED = (
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
 )  # those hamgr judges itself
-_SERVES = (0, 8, 190, 191)  # running and promoted, also with something the matter that no move would cure
 _UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent", "notify")
 
 
@@ -259,7 +259,7 @@ def _newest(ops: Sequence[OpRecord]) -> OpRecord | None:
 
 
 def _is_fine(op: OpRecord) -> bool:
-    return op.op_status == history.PENDING or (op.op_status == history.DONE and op.rc in _SERVES)
+    return op.op_status == history.PENDING or (op.op_status == history.DONE and op.rc in RUNS)
 
 
 def _is_failure(op: OpRecord) -> bool:

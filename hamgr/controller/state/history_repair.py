@@ -12,7 +12,7 @@ from hamgr.cib.model import ResourceHistory
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.event_recorder import EventRecorder
-from hamgr.executor.sets import attributes_of
+from hamgr.executor.sets import without_attributes
 from hamgr.scheduler.transition import GraphAction
 
 
@@ -122,7 +122,7 @@ class HistoryRepair:
             text = f"how the last operation on {resource} ended is not known: {node} is probed"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
         for resource in assumed:
-            unsaid = dict.fromkeys(attributes_of(resource))  # nobody is to rely on it before its monitor has looked
-            self._cluster_state.update(node, partial(history.set_attributes, values=unsaid))
+            # Nobody is to rely on it before its monitor has looked.
+            self._cluster_state.update(node, partial(without_attributes, instance=resource))
             text = f"how the last operation on {resource} ended is not known: it counts as running on {node}"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)

@@ -191,6 +191,5 @@ def concluded(begun: Result, result: OpResult) -> Result:
 
 def has_failed(executed: Result) -> bool:
     """Whether people and the graph should call it a failure: unlike on record, a probe's surprising find is none."""
-    probe = executed.operation == "monitor" and not executed.interval_ms
-    found = probe and executed.status == history.DONE and executed.rc in _FOUND
+    found = executed.is_probe and executed.status == history.DONE and executed.rc in _FOUND
     return executed.failed and not found
