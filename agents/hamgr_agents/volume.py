@@ -532,9 +532,10 @@ def _is_no_fault(ctx: ActionContext, volume: Volume, user: Obj) -> bool:
 
 def _is_only_slow(ctx: ActionContext, volume: Volume, leaving: Attachment) -> bool:
     """Whether a detach that lasts is no reason to fence the node, which works and has let go of the disk: a fence would
-    wait for the same detach. One that hangs is, since some end only when the machine is off."""
+    wait for the same detach. One that hangs is, since some end only when the machine is off. In a set no promotion
+    could pass the stop meanwhile."""
     lasts_s = (datetime.now(UTC) - datetime.fromisoformat(leaving.deleted_at)).total_seconds()
-    if not _SLOW * ctx.timeout_s <= lasts_s < _HANGS * ctx.timeout_s or no_kubelet(ctx):
+    if not _SLOW * ctx.timeout_s <= lasts_s < _HANGS * ctx.timeout_s or no_kubelet(ctx) or ctx.number is not None:
         return False
     return not _users_on(ctx, ctx.node) and not why_held(ctx, volume, ctx.node)
 

@@ -439,20 +439,22 @@ def test_a_detach_that_does_not_end_fails_the_stop(world: ScriptedCluster, conte
 
 
 @pytest.mark.parametrize(
-    ("lasts_s", "unmounted", "host", "is_held_up"),
+    ("instance", "lasts_s", "unmounted", "host", "is_held_up"),
     [
-        (0, True, HostView(), False),
-        (50, True, HostView(), True),
-        (290, True, HostView(), True),
-        (310, True, HostView(), False),
-        (50, False, HostView(), False),
-        (50, True, HostView(kubelet="it does not answer"), False),
+        ("disk", 0, True, HostView(), False),
+        ("disk", 50, True, HostView(), True),
+        ("disk", 290, True, HostView(), True),
+        ("disk", 310, True, HostView(), False),
+        ("disk", 50, False, HostView(), False),
+        ("disk", 50, True, HostView(kubelet="it does not answer"), False),
+        ("disk:1", 50, True, HostView(), False),
     ],
 )
 def test_a_slow_detach_is_no_fault_of_a_node_that_works_and_has_let_go_until_it_hangs(
     world: ScriptedCluster,
     context: Context,
     monkeypatch: pytest.MonkeyPatch,
+    instance: str,
     lasts_s: int,
     unmounted: bool,
     host: HostView,
@@ -469,7 +471,7 @@ def test_a_slow_detach_is_no_fault_of_a_node_that_works_and_has_let_go_until_it_
     said: list[str] = []
     ctx = context("disk", "n1", timeout_s=1, claim="data", unmounted=lambda *_: unmounted)
     with pytest.raises(ActionTimeout, match="the driver has not confirmed the detachment"):
-        AGENT.perform("stop", replace(ctx, timeout_s=60, held_up=said.append, host=lambda _: host))
+        AGENT.perform("stop", replace(ctx, instance=instance, timeout_s=60, held_up=said.append, host=lambda _: host))
     assert {bool(why) for why in said} == {is_held_up}
 
 
