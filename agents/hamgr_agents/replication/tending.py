@@ -291,7 +291,7 @@ def tend_replica(group: Group, since: Since) -> State:
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
         told = f"cannot get on from the master's binary log: {trouble}"
         return State(told, told, broken=True, stranded=not master.read_only)
-    if not master.read_only and not _follows(group, record, seen.replication):
+    if not master.read_only and (seen.receives_in_silence() or not _follows(group, record, seen.replication)):
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
                 if not _reconnected(group, session, record):

@@ -62,6 +62,12 @@ class Seen:
         """How far it is behind with applying; 0 where it follows nobody, or cannot tell."""
         return (self.replication.behind_s if self.replication else None) or 0.0
 
+    def receives_in_silence(self) -> bool:
+        """Whether it replicates and acknowledges nothing: somebody has switched that off. It is no second copy then,
+        and to its master a foreign replica that acknowledges looks like this one."""
+        now = self.replication
+        return now is not None and now.io == "Yes" and now.sql and not self.acknowledges
+
     def applies_and_waits(self) -> bool:
         """Whether what it applies waits for a replica of its own: somebody has said START SLAVE after its start."""
         return self.waits and self.replication is not None and self.replication.sql
@@ -89,6 +95,7 @@ def look(session: Session) -> Seen:
     information_schema.global_status waits as well; SHOW STATUS for one name does not.
     """
     read_only, server_id, written, applied, state, waits, oldest_ms, starving = session.rows(_LOOK)[0]
+    follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
     return Seen(
         read_only=bool(int(read_only)),
@@ -100,7 +107,7 @@ def look(session: Session) -> Seen:
         waits_s=float(oldest_ms or 0) / 1000,
         without_space=bool(int(starving)),
         acknowledges=[_text(value) for _, value in acknowledges] == ["ON"],
-        replication=replication(session),
+        replication=follows,
     )
 
 

@@ -208,6 +208,16 @@ def test_nobody_is_promoted_in_whose_place_a_foreign_replica_has_acknowledged(da
         made.promote(1)
 
 
+def test_a_replica_of_the_set_that_was_told_not_to_acknowledge_does_again_and_hides_no_foreign_one(
+    databases: Databases,
+) -> None:
+    made, _ = with_a_foreign_replica(databases, acknowledges=True)
+    made.databases[1].sql("STOP SLAVE", "SET GLOBAL rpl_semi_sync_slave_enabled = 0", "START SLAVE")
+    wait_until(lambda: made.look(1).receives_in_silence())
+    made.tend(1)
+    wait_until(lambda: made.look(1).acknowledges and made.tend(0).foreign)
+
+
 def test_a_foreign_replica_is_warned_of_for_as_long_as_it_acknowledges(
     databases: Databases, monkeypatch: pytest.MonkeyPatch
 ) -> None:
