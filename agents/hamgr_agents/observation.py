@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -12,9 +13,9 @@ from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Conflict, NotFound, Unavailable
 from hamgr.kube.nodes import boot_id
-from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.parked import PATIENCE_S, Clearing, Disks, Owner
-from hamgr.kube.pods import on_node
+from hamgr.kube.pods import is_in_grace, on_node
 from hamgr.kube.volumes import Volume, attach_required, in_use, resolve_claim, resolve_pv, volume_of
 from hamgr_agents.rivals import Rival
 
@@ -114,9 +115,11 @@ def no_kubelet(ctx: ActionContext) -> str:
     return f"the kubelet of {ctx.node} does not work: {why}" if why else ""
 
 
-def may_be_late(ctx: ActionContext) -> bool:
-    """Whether a kubelet may not have heard of a deletion yet, since the API server was away a moment ago."""
-    return access(ctx).cache.back_for_s(POD) < _LATE_S
+def may_be_late(ctx: ActionContext, pod: Obj) -> bool:
+    """Whether its kubelet may not have heard of a pod's deletion yet, since the API server was away a moment ago. Not
+    for ever, however often that comes and goes."""
+    is_recent = not is_terminating(pod) or is_in_grace(pod, datetime.now(UTC) - timedelta(seconds=2 * _LATE_S))
+    return is_recent and access(ctx).cache.back_for_s(POD) < _LATE_S
 
 
 def why_held(ctx: ActionContext, volume: Volume, node: str) -> str:

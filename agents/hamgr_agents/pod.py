@@ -633,9 +633,10 @@ class PodAgent(Agent):
         told_at: dict[str, float] = {}  # by UID: since when it is known to be deleted
         killed_at: dict[str, float] = {}  # by UID, of a pod that is stuck
 
-        def hangs(uid: str) -> bool:
+        def hangs(pod: Obj) -> bool:
             """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
-            if uid != hung and may_be_late(ctx):
+            uid = uid_of(pod)
+            if uid != hung and may_be_late(ctx, pod):
                 return False
             since, bound_s = (told_at, _HUNG_S) if uid == hung else (killed_at, _KILLED_S)
             return min(ctx.clock() - since.get(uid, inf), access(ctx).cache.seen_for_s(POD)) >= bound_s
@@ -648,7 +649,7 @@ class PodAgent(Agent):
                 if is_stopped(pod):
                     kept = pod["metadata"].get("finalizers")
                     return ActionResult(Ocf.OK, f"pod {name} has ended; a finalizer keeps its object" if kept else "")
-                if hopeless := self._why_no_end(ctx, pod, hangs(uid_of(pod))):
+                if hopeless := self._why_no_end(ctx, pod, hangs(pod)):
                     return ActionResult(Ocf.ERR_GENERIC, f"pod {name} cannot be stopped: {hopeless}")
                 grace_s = int(min(self.grace_s(ctx, pod), _longest_grace_s(ctx)))
                 if not is_terminating(pod) or grace_s < min(grace_of(pod), deletion_grace_of(pod)):
@@ -657,7 +658,8 @@ class PodAgent(Agent):
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 told_at.setdefault(uid_of(pod), ctx.clock())
                 why = f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
-                return Due(f"{why}; the API server was away", self.recheck_s, outside=True) if may_be_late(ctx) else why
+                is_excused = may_be_late(ctx, pod)
+                return Due(f"{why}; the API server was away", self.recheck_s, outside=True) if is_excused else why
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
                 return _left_to_kubelet(ctx, f"pod {name} was {_UNCONFIRMED}: {held}")
             return ActionResult(Ocf.OK)

@@ -526,7 +526,7 @@ def _is_no_fault(ctx: ActionContext, volume: Volume, user: Obj) -> bool:
     if no_kubelet(ctx) or (disk is not None and disk.read_only):
         return False
     if is_terminating(user):
-        return is_in_grace(user, datetime.now(UTC)) or may_be_late(ctx)
+        return is_in_grace(user, datetime.now(UTC)) or may_be_late(ctx, user)
     return is_foreign(user, ctx.cluster) and ctx.number is None
 
 

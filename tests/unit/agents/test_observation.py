@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from hamgr_agents.observation import settle
+from hamgr_agents.observation import may_be_late, settle
 
 from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
@@ -85,3 +87,10 @@ def test_what_changed_under_our_hands_is_judged_anew_at_once_and_then_less_often
     assert settle(world.context(cache), step, lambda: None).rc is Ocf.OK
     assert cache.pauses[0] <= 0.02
     assert cache.pauses[-1] == 0.25
+
+
+@pytest.mark.parametrize(("overdue_s", "is_excused"), [(-30, True), (100, True), (130, False)])
+def test_an_api_server_that_comes_and_goes_does_not_excuse_a_pod_for_ever(overdue_s: int, is_excused: bool) -> None:
+    just_back: Any = SimpleNamespace(back_for_s=lambda _kind: 10.0)
+    pod = {"metadata": {"deletionTimestamp": (datetime.now(UTC) - timedelta(seconds=overdue_s)).isoformat()}}
+    assert may_be_late(World().context(just_back), pod) is is_excused
