@@ -96,6 +96,8 @@ class OperationResults:
             # It counts against nothing. Should the stop not come after all, the next look tells the same again.
             self._executor.report_again(result.op)
             return
+        if result.op.interval_ms and self._history_repair.note_monitored(executed.node, executed.resource):
+            self._transitions.reschedule(f"{result.op.name} runs on {result.op.node}")
         self._record(action, executed, result)
         if action is not None and is_probe(action):
             self._history_repair.note_probed(executed, comes_up=result.waiting and result.rc is Ocf.OK)

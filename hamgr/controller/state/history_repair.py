@@ -31,7 +31,7 @@ class HistoryRepair:
         self._recorder = recorder
         self._unwatched: set[str] = set()  # nodes whose monitors were ended, though the records still have them
         self._interrupted: set[tuple[str, str]] = set()  # node and resource of starts whose end a probe is to tell
-        self._resumed: set[int] = set()  # call ids of starts that are on record as under way, to be made again
+        self._resumed: dict[tuple[str, str], Result] = {}  # the probes after which starts are to be made again
 
     def note_unwatched(self, node: str) -> None:
         """Monitors on that node were ended, some of them at least."""
@@ -49,7 +49,22 @@ class HistoryRepair:
         if was_interrupted and comes_up and started is not None and started.digest == probe.op_digest:
             start = replace(probe, operation="start", status=history.PENDING, target_rc=0)
             self._cluster_state.update(probe.node, partial(history.record_result, result=start))
-            self._resumed.add(start.call_id)
+            self._resumed[probe.node, probe.resource] = probe
+
+    def note_monitored(self, node: str, resource: str) -> bool:
+        """A recurring monitor has reported. True: its start was to be made again, and is not, since the resource is not
+        managed: it counts as found, and what depends on it can go on."""
+        entry = next((each for each in self._cluster_state.state(node).resources if each.id == resource), None)
+        was_to_be = entry is not None and self._is_resumed(node, entry)
+        probe = self._resumed.pop((node, resource), None)
+        if was_to_be and probe is not None:
+            self._cluster_state.update(node, partial(history.record_result, result=probe))
+        return was_to_be
+
+    def _is_resumed(self, node: str, entry: ResourceHistory) -> bool:
+        probe = self._resumed.get((node, entry.id))
+        pending = (op for op in entry.ops if op.op_status == history.PENDING)
+        return probe is not None and any(op.call_id == probe.call_id for op in pending)
 
     def forget_what_the_last_leader_ran(self) -> None:
         """Recurring operations ended with it, and how its operations in flight ended nobody knows: those are probed."""
@@ -80,8 +95,7 @@ class HistoryRepair:
         return {
             entry.id
             for entry in state.resources
-            if any(op.call_id in self._resumed for op in entry.ops) and history.is_being_started(entry)
-            if self._findable(entry) and not history.is_outdated(state, entry.id)
+            if self._is_resumed(node, entry) and self._findable(entry) and not history.is_outdated(state, entry.id)
         }
 
     def keep(self, actions: Collection[GraphAction]) -> bool:

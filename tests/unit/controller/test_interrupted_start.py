@@ -101,3 +101,24 @@ def test_what_is_left_alone_is_not_started_until_it_is_managed_again() -> None:
     world.cluster_state.set_overrides(managed)
     world.transitions.reschedule("maintenance is over")
     assert begun(world) == [("start", "db", "n1")]
+
+
+def test_what_depends_on_one_that_is_not_managed_does_not_wait_for_a_start_that_nobody_makes() -> None:
+    world = starting()
+    world.cluster_state.set_overrides(world.cluster_state.overrides.resource_meta("db", "is-managed", "false"))
+    world.advance()
+    taken_over(world).settle()
+    assert (world.where("clients"), world.violations) == (["n1"], [])
+
+
+def test_a_later_start_there_that_is_put_off_is_looked_for_as_any_other() -> None:
+    world = taken_over(starting())
+    world.settle()
+    running = world.cluster_state.overrides
+    for overrides in (running.resource_meta("db", "target-role", "Stopped"), running):
+        world.settle()
+        world.cluster_state.set_overrides(overrides)
+        world.transitions.reschedule("an order")
+    world.until(lambda: bool(world.ops("start", "db")))
+    world.end(world.ops("start", "db")[0], 1, ExecStatus.NOT_CONNECTED)
+    assert begun(world) == [("monitor", "db", "n1")]
