@@ -45,6 +45,8 @@ class Waiting:
         self._waits: dict[str, _Wait] = {}
         self._forgotten: dict[tuple[str, str], float] = {}  # resource and what it has waited for: since when
         self._forgotten_at = self._ordered_at = float("-inf")
+        self.last_order: object = None
+        """As it was given to `note_order`."""
         self.failed: dict[str, str] = {}
         """The resources whose last start has failed since the last order, and how."""
         self.is_in_doubt = False
@@ -80,8 +82,9 @@ class Waiting:
         self._forgotten_at = self._clock()
         self.note_order()
 
-    def note_order(self) -> None:
-        """An operator has ordered something."""
+    def note_order(self, order: object = None) -> None:
+        """An operator has ordered something. order: the request, where it was one."""
+        self.last_order = order
         self._ordered_at, self.is_in_doubt, self.failed = self._clock(), bool(self._waits), {}
 
     def keep(self, wanted: Collection[str]) -> None:

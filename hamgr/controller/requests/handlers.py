@@ -135,7 +135,6 @@ class RequestHandlers:
             parts.cluster_state, parts.cluster.cib, parts.now, parts.transitions.reschedule, leader.disks.foreign_uses
         )
         self._recorder = parts.recorder
-        self._last_order: api.Request[Any] | None = None
         self._debugging = Debugging(parts, leader)
         self._drills = Drills(parts, leader, kube, store, leadership)
         self._handlers: Mapping[type[api.Request[Any]], Callable[[Any, str], Reply | Inquiry]] = {
@@ -185,8 +184,7 @@ class RequestHandlers:
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         answer = self._handlers[type(order)](order, request.by)
         if not order.only_asks:
-            self._waiting.note_order()
-            self._last_order = order
+            self._waiting.note_order(order)
             text = f"{request.by} ordered: {order.told()}"
             self._recorder.emit("order", text, kind=order.kind, by=request.by)
         return answer if isinstance(answer, Inquiry) else to_value(answer)
@@ -455,7 +453,7 @@ class RequestHandlers:
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
         fenced = [record.target.node for record in self._fences.running]
         waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
-        seeded, last = sets.being_seeded(self._parts), self._last_order
+        seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
         return api.Rest(doing(self._transitions, fenced), seeded | waiting, new, tuple(failed))
 
