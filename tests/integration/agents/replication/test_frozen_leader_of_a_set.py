@@ -47,9 +47,13 @@ class Frozen:
         return self._shared.read()  # type: ignore[no-any-return]
 
     def update(self, change: Any) -> dict[str, Any]:
-        if self.stands.is_set():
-            raise Barred("another one leads")
-        return self._shared.update(change)  # type: ignore[no-any-return]
+        def under_the_token(value: dict[str, Any]) -> Any:
+            changed = change(value)
+            if self.stands.is_set():
+                raise Barred("another one leads")
+            return changed
+
+        return self._shared.update(under_the_token)  # type: ignore[no-any-return]
 
 
 def begin(action: Callable[[Group], object], group: Group, at: int) -> tuple[Frozen, threading.Thread]:
