@@ -416,6 +416,11 @@ def degraded(state: NodeState) -> dict[str, str]:
     return {resource: op.exit_reason for resource, op in current if op.rc in _UNDEGRADED}
 
 
+def is_degraded(state: NodeState, resource: str) -> bool:
+    """Whether it is one of them."""
+    return bool(degraded(replace(state, resources=tuple(h for h in state.resources if h.id == resource))))
+
+
 def _was_started_since(entry: ResourceHistory, monitor: OpRecord) -> bool:
     return any(op.operation == "start" and op.call_id > monitor.call_id for op in entry.ops)
 

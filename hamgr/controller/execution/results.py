@@ -114,7 +114,7 @@ class OperationResults:
     def _record(self, action: GraphAction | None, executed: Result, result: OpResult) -> None:
         fatal = self._cluster.options().start_failure_is_fatal
         node, name = result.op.node, executed.resource
-        was_degraded = name in history.degraded(self._cluster_state.state(node))
+        was_degraded = history.is_degraded(self._cluster_state.state(node), name)
         is_due = result.op.task == "start" and history.is_outdated(self._cluster_state.state(node), name)
         known = self._start_in_doubt(executed)  # or what runs by an old definition would pass for one of today's
         recorded = by_its_start(executed, known)
@@ -136,7 +136,7 @@ class OperationResults:
             self._end_orders(result.op.name, node)
         failed = has_failed(executed)
         self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
-        if was_degraded and not failed and name not in history.degraded(self._cluster_state.state(node)):
+        if was_degraded and not failed and not history.is_degraded(self._cluster_state.state(node), name):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
 
     def _start_in_doubt(self, executed: Result) -> Started | None:

@@ -11,6 +11,7 @@ from hamgr.cib import history
 from hamgr.cib.model import NodeState, Started
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.memo import Memo
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.pods.audit import Finding, Known, Rule, audit
@@ -66,7 +67,7 @@ class Auditor:
         self._acted: dict[tuple[str, str], float] = {}
         self._present: tuple[Finding, ...] = ()
         self._recorded: dict[str, _Recorded] = {}  # by node
-        self._homes_of: tuple[Configured | None, dict[str, frozenset[str]]] = (None, {})
+        self._homes_of = Memo[Mapping[str, frozenset[str]]]()
 
     @property
     def findings(self) -> tuple[Finding, ...]:
@@ -117,13 +118,13 @@ class Auditor:
 
     def _homes(self, configured: Configured) -> Mapping[str, frozenset[str]]:
         """The namespace of each configured resource."""
-        if self._homes_of[0] is not configured:
-            homes = {}
-            for primitive in configured.primitives.values():
-                values = values_of(primitive)
-                homes[primitive.id] = frozenset({values.get("namespace") or "default"})
-            self._homes_of = (configured, homes)
-        return self._homes_of[1]
+        return self._homes_of.of(
+            (configured,),
+            lambda: {
+                name: frozenset({values_of(primitive).get("namespace") or "default"})
+                for name, primitive in configured.primitives.items()
+            },
+        )
 
     def _settled(self, found: tuple[Finding, ...]) -> tuple[Finding, ...]:
         now = self._clock()

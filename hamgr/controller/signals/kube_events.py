@@ -14,11 +14,12 @@ import structlog
 
 from hamgr.api.events import Event
 from hamgr.api.failovers import Failovers
+from hamgr.cib.instances import base_of
 from hamgr.kube import events
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Barred, Forbidden, KubeError
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Kind, Obj, instance_of
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, NODE, POD, PVC, Kind, Obj, instance_of
 from hamgr.kube.pods import node_of
 
 _KEPT = 1000
@@ -115,9 +116,10 @@ class KubeEvents:
             if (node := cache.get(NODE, name)) is not None:
                 yield NODE, node
         if note.resources:
-            for pod in cache.list(POD, labels={LABEL_CLUSTER: self._cluster}):
-                if instance_of(pod) in note.resources and node_of(pod) == note.place:
-                    yield POD, pod
+            for resource in dict.fromkeys(map(base_of, note.resources)):
+                for pod in cache.list(POD, labels={LABEL_CLUSTER: self._cluster, LABEL_RESOURCE: resource}):
+                    if instance_of(pod) in note.resources and node_of(pod) == note.place:
+                        yield POD, pod
             yield from ((PVC, claim) for claim in self._claims(note.resources))
 
     def _serve(self, kube: Kube) -> None:

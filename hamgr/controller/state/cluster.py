@@ -5,6 +5,7 @@ Everybody who decides something asks here: the scheduler, fences, disks, parking
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -15,6 +16,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Node
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.controller.memo import Memo
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.homes import Homes, homes_of, started_in
 from hamgr.controller.state.overrides import Overrides
@@ -33,6 +35,8 @@ class Cluster:
         self._me = me
         self._now = now
         self._configured_homes: Homes = frozenset()
+        self._options, self._homes = Memo[ClusterOptions](), Memo[Homes]()
+        self._started: dict[str, Memo[tuple[Homes, frozenset[str]]]] = defaultdict(Memo)  # by node
         self.file: ClusterFile | None = None
         self.configuration: Cib | None = None
         self.configured = Configured.of(Cib())
@@ -72,8 +76,11 @@ class Cluster:
     def options(self) -> ClusterOptions:
         """The cluster options in force. Asked for with each result, so nothing else of the cluster is put together."""
         assert self.configuration is not None
-        in_force = self._state.overrides.apply_options(replace(self.configuration, have_quorum=True))
-        return read_options(in_force, int(self._now()))
+        configuration, overrides, now = self.configuration, self._state.overrides, int(self._now())
+        return self._options.of(
+            (configuration, overrides, now),
+            lambda: read_options(overrides.apply_options(replace(configuration, have_quorum=True)), now),
+        )
 
     def time(self) -> datetime:
         """Now, as the scheduler takes it."""
@@ -96,12 +103,21 @@ class Cluster:
         that were started with other parameters, and what is on record and not configured any more in each of these
         namespaces. Other pods may carry our labels: they are others'.
         """
-        known = self._state.homes
-        entries = [entry for node in self.nodes for entry in self._state.state(node).resources]
-        started = started_in(entries)
-        spaces = {namespace for namespace, _ in known | started}
-        orphans = {base_of(entry.id) for entry in entries} - {resource for _, resource in known}
-        return known | started | {(namespace, orphan) for namespace in spaces for orphan in orphans}
+        known, recorded = self._state.homes, [self._recorded_on(node) for node in self.nodes]
+
+        def together() -> Homes:
+            homes = known.union(*(started for started, _ in recorded))
+            orphans = frozenset[str]().union(*(names for _, names in recorded)) - {resource for _, resource in known}
+            return homes | {(namespace, orphan) for namespace in {space for space, _ in homes} for orphan in orphans}
+
+        return self._homes.of((known, recorded), together)
+
+    def _recorded_on(self, node: str) -> tuple[Homes, frozenset[str]]:
+        """Where what is on record of a node was started, and all resources that are on record of it."""
+        entries = self._state.state(node).resources
+        return self._started[node].of(
+            (entries,), lambda: (started_in(entries), frozenset(base_of(e.id) for e in entries))
+        )
 
     @property
     def namespaces(self) -> frozenset[str]:

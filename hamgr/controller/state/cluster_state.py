@@ -16,6 +16,7 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.typed import checked
+from hamgr.controller.memo import Memo
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.nodes.removal import in_standby, kept, leaving
 from hamgr.controller.placement import preference_rule
@@ -115,6 +116,7 @@ class ClusterState:
         self._call_id = 0
         self._transition = 0
         self.cleaned_at = 0  # milliseconds since the epoch: when an operator has last cleaned up everything
+        self._in_force = Memo[Cib]()  # the configuration, which results do not change
         self._assembled: dict[bool, tuple[tuple[object, ...], Cib]] = {}  # ruled: of what, and the outcome
 
     def load(self, snapshot: Snapshot) -> None:
@@ -249,10 +251,12 @@ class ClusterState:
         return cib
 
     def _put_together(self, configuration: Cib, dc: str, overrides: Overrides, *, ruled: bool) -> Cib:
-        names = self.leaving(configuration)
-        cib = in_standby(overrides.apply(kept(configuration, {n: self.configured(n) for n in names})), names)
+        leavers = {name: self.configured(name) for name in self.leaving(configuration)}
+        cib = self._in_force.of(
+            (configuration, overrides, leavers, self._bars),
+            lambda: with_bars(in_standby(overrides.apply(kept(configuration, leavers)), tuple(leavers)), self._bars),
+        )
         states = tuple(self._states[node.name] for node in cib.nodes if node.name in self._states)
-        cib = with_bars(cib, self._bars)
         whole = preference_rule.drawn(
             replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=dc)
         )
@@ -291,12 +295,11 @@ class ClusterState:
         if replace(before, resources=()) != replace(state, resources=()):
             self._write_node(state.name)
         old = {entry.id: entry for entry in before.resources}
-        new = {entry.id: entry for entry in state.resources}
-        for gone in old.keys() - new.keys():
+        changed = [entry for entry in state.resources if (was := old.pop(entry.id, None)) is not entry and was != entry]
+        for gone in old:
             self._journal.delete(_history_key(state.name, gone))
-        for entry_id, entry in new.items():
-            if old.get(entry_id) != entry:
-                self._journal.put(_history_key(state.name, entry_id), history.history_to_json(entry))
+        for entry in changed:
+            self._journal.put(_history_key(state.name, entry.id), history.history_to_json(entry))
 
     def set_membership(self, node: str, membership: MembershipState) -> None:
         self._standing[node] = membership
