@@ -454,6 +454,10 @@ class PodAgent(Agent):
             answer = self.ask(ctx, pod)
             if answer.broken:
                 return ActionResult(Ocf.ERR_GENERIC, answer.broken)
+            if answer.trouble and not answer.heard:
+                return (
+                    f"{answer.trouble}, though its kubelet says it is ready: does a NetworkPolicy keep the nodes out?"
+                )
             return answer.trouble or ActionResult(Ocf.OK, answer.remark or answer.degraded)
         if judged.state in (PodState.BLOCKED, PodState.CRASHING, PodState.ENDED):
             return ActionResult(Ocf.ERR_GENERIC, judged.why)

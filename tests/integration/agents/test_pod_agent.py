@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from fixtures.scripted_cluster import DRIVER, ScriptedCluster
 from fixtures.waiting import wait_until
+from hamgr_agents.monitoring import Answer
 from hamgr_agents.observation import access
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.rivals import Rival
@@ -197,6 +198,15 @@ def test_a_pod_that_never_gets_ready_is_explained(world: ScriptedCluster, contex
     world.script.unready.add("db-n1")
     with pytest.raises(ActionTimeout, match="pod db-n1 is not ready"):
         agent.perform("start", context("db", "n1", timeout_s=0.7, template=PLAIN))
+
+
+def test_a_ready_pod_that_the_leader_does_not_reach_is_explained(context: Context) -> None:
+    class Silenced(PodAgent):
+        def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
+            return Answer(trouble="it does not answer")
+
+    with pytest.raises(ActionTimeout, match=r"it does not answer, though its kubelet .* NetworkPolicy"):
+        Silenced().perform("start", context("db", "n1", timeout_s=3, template=PLAIN))
 
 
 def test_not_beside_an_instance_elsewhere(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
