@@ -443,12 +443,13 @@ class Reseed(Request[Done]):
 
 @dataclass(frozen=True, slots=True)
 class Standby(Request[Done]):
-    """Moves everything off a node, or lets it take part again."""
+    """Moves everything off a node, or lets it take part again. anyway: though a foreign pod would keep a disk there."""
 
     kind = "standby"
     answer = Done
     node: str
     on: bool
+    anyway: bool = False
 
     verbs = (
         Verb(
@@ -457,7 +458,9 @@ class Standby(Request[Done]):
             "{node} is in standby; undo: hamgr unstandby {node}",
             {"on": True},
         ),
-        Verb("unstandby", "Let resources onto a node again.", "{node} takes part again", {"on": False}),
+        Verb(
+            "unstandby", "Let resources onto a node again.", "{node} takes part again", {"on": False, "anyway": False}
+        ),
     )
 
 

@@ -9,27 +9,31 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Standby
+from hamgr.api.status import StatusDoc
 from hamgr.cli.completion import NODE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through, confirm
-from hamgr.cli.live import Live, read_live
+from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.waiting import USUAL_S, until_rest
 from hamgr.controller.state.foresight import Foresight
 from hamgr.controller.tree import whole_of
+from hamgr.store.store import Store
 
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """What emptying a node leads to. stranded: what would run nowhere then, and why on no other node."""
+    """What emptying a node leads to. stranded: what would run nowhere then, and why on no other node.
+    foreign: the leader's warnings of others' pods there, which would keep a disk."""
 
     node: str
     happens: str
     seen: Foresight
     stranded: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    foreign: tuple[str, ...] = ()
 
     def text(self) -> str:
         """For people."""
@@ -37,16 +41,17 @@ class Advice:
         lines = [f"To empty {self.node} means now:", told]
         for name, why in self.stranded.items():
             lines.append(f"{name} has no other place: " + "; ".join(f"{node}: {text}" for node, text in why.items()))
-        return "\n".join(lines)
+        return "\n".join((*lines, *self.foreign))
 
     def document(self) -> dict[str, object]:
         """For programs."""
         stranded = {name: dict(why) for name, why in self.stranded.items()}
-        return {"node": self.node, **plain(self.seen), "no-other-place": stranded}
+        return {"node": self.node, **plain(self.seen), "no-other-place": stranded, "foreign-pods": list(self.foreign)}
 
 
-def advice(live: Live, node: str) -> Advice:
+def advice(store: Store, node: str) -> Advice:
     """Ask the scheduler about the cluster with this node in standby. Raises CommandError when there is no such node."""
+    live = read_live(store)
     live.require_node(node)
     cib = live.cib()
     emptied = live.overrides.node_attribute(node, "standby", "on")
@@ -56,7 +61,16 @@ def advice(live: Live, node: str) -> Advice:
     nowhere = dict.fromkeys(whole.id for whole in wholes if whole is not None)
     others = [each.name for each in cib.nodes if each.name != node]
     stranded = {name: {other: live.obstacle(name, other, emptied) for other in others} for name in nowhere}
-    return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded)
+    return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded, _foreign_pods(store, node))
+
+
+def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
+    entry = store.get("status")
+    try:
+        found = () if entry is None else StatusDoc.from_value(entry.value).found
+    except ValueError:  # the leader refuses the order all the same
+        return ()
+    return tuple(finding.text for finding in found if (finding.code, finding.node) == ("foreign-user", node))
 
 
 @click.command()
@@ -66,23 +80,24 @@ def advice(live: Live, node: str) -> Advice:
 def advise(ctx: click.Context, /, node: str, output: str) -> int:
     """Say what emptying NODE would do, for a drain, a reboot or an upgrade. Changes nothing.
 
-    Exit code 1: something would run nowhere.
+    Exit code 1: something would run nowhere, or somebody else's pod uses a disk there.
     """
     store = open_store(target(ctx))
     try:
-        found = advice(read_live(store), node)
+        found = advice(store, node)
     finally:
         store.close()
     if output != TEXT:
         click.echo(as_document(found.document(), output))
     else:
-        click.echo(f"{found.text()}\nDo it: hamgr drain {node}")
-    return Exit.ERROR if found.stranded else Exit.OK
+        click.echo(f"{found.text()}\nDo it{' when that pod has ended' if found.foreign else ''}: hamgr drain {node}")
+    return Exit.ERROR if found.stranded or found.foreign else Exit.OK
 
 
 @click.command()
 @click.argument("node", shell_complete=NODE)
 @click.option("-y", "--yes", is_flag=True, help="Do not ask, though something has no other place.")
+@click.option("--anyway", is_flag=True, help="Also when somebody else's pod would keep a disk there.")
 @click.option(
     "--wait",
     "--timeout",
@@ -97,19 +112,19 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
 )
 @output_option()
 @click.pass_context
-def drain(ctx: click.Context, /, node: str, yes: bool, wait_s: float, output: str) -> int:
+def drain(ctx: click.Context, /, node: str, yes: bool, anyway: bool, wait_s: float, output: str) -> int:
     """Move everything off NODE, and return when it is empty.
 
     It stays in standby until `hamgr unstandby NODE`.
     """
     store = open_store(target(ctx))
     try:
-        found = advice(read_live(store), node)
+        found = advice(store, node)
         if output == TEXT:
             click.echo(found.text())
         if found.stranded:
             confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Go on?", yes)
-        ask_through(store, Standby(node=node, on=True))
+        ask_through(store, Standby(node=node, on=True, anyway=anyway))
         until_rest(store, wait_s, with_starts=False)
         left = [name for name, nodes in read_live(store).places().items() if node in nodes]
     finally:

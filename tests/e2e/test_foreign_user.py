@@ -43,7 +43,11 @@ def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fence
     live.apply(CLUSTER.replace("{claim: kv-data}}", "{claim: kv-data}, operations: {stop: {timeout: 4s}}}"))
     host, fences = live.host(), live.fences()
     live.request("post", _PODS, _backup(host))
-    assert live.hamgr("standby", host).returncode == 0
+    live.wait(lambda: any(each.code == "foreign-user" for each in live.status().findings))
+    for verb, code in (("advise", 1), ("drain", 69)):
+        done = live.hamgr(verb, host)
+        assert (done.returncode, "pod default/backup" in done.stdout) == (code, True), done
+    assert live.hamgr("standby", host, "--anyway").returncode == 0
     live.wait(lambda: any(each.code == "put_off" and "backup" in each.text for each in live.events()))
     live.wait(lambda: any(each.code == "held-up" and "backup" in each.text for each in live.status().findings))
     live.request("delete", f"{_PODS}/backup")

@@ -393,7 +393,10 @@ class RequestHandlers:
     def _standby(self, order: api.Standby, by: str) -> api.Done:
         node = self._staying_node(order.node)
         value = "on" if order.on else taken_back(self._sets_of(node), "standby", "off")
-        self._override(order, by, self._cluster_state.overrides.node_attribute(node, "standby", value))
+        wanted = self._cluster_state.overrides.node_attribute(node, "standby", value)
+        if order.on and not order.anyway:
+            self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` stops it all the same")
+        self._override(order, by, wanted)
         return api.Done()
 
     def _sets_of(self, node: str) -> tuple[NvSet, ...]:

@@ -65,7 +65,7 @@ class Orders:
                 text += f"{order.resource} {order.node}` has more, `--anyway` moves it as soon as it can"
                 raise Refusal(text, Exit.ERROR)
             self._refuse_before_fences(order.resource, "`--anyway` moves it all the same")
-            self._refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
+            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
         name = f"cli-prefer-{order.resource}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -84,7 +84,7 @@ class Orders:
                 )
             if order.node in is_up and is_up[order.node] != UNPROMOTED:
                 self._refuse_before_fences(order.resource, "`--anyway` bans it all the same")
-            self._refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` bans it all the same")
+            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` bans it all the same")
         name = f"cli-ban-{order.resource}-on-{order.node}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -110,7 +110,7 @@ class Orders:
             text = f"{resource} would be down until {' and '.join(fenced)} has been fenced. Nothing was changed"
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
 
-    def _refuse_beside_foreign_pods(self, resource: str, wanted: Overrides, advice: str) -> None:
+    def refuse_beside_foreign_pods(self, what: str, wanted: Overrides, advice: str) -> None:
         """Raises Refusal where the order would take a disk off its node that a foreign pod uses: what runs on it is
         stopped first, and the disk goes nowhere before that pod has ended."""
         cib, now = self._cib(), int(self._now())
@@ -120,7 +120,7 @@ class Orders:
         for disk, why in used.items():
             stays = here.get(disk, {}).keys() & without.places.get(disk, {}).keys()
             if stays - after.places.get(disk, {}).keys():
-                text = f"{resource} would be down for as long as another pod keeps {disk}: {why}. Nothing was changed"
+                text = f"{what} would be down for as long as another pod keeps {disk}: {why}. Nothing was changed"
                 raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:

@@ -265,6 +265,19 @@ def test_nothing_is_sent_away_from_a_disk_that_a_foreign_pod_would_keep(kind: st
     order(kind, "database", node)
 
 
+def test_nor_is_a_node_emptied_on_which_one_would() -> None:
+    objects = Objects()
+    world = settled(objects)
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
+    with pytest.raises(Refusal, match=r"what runs on n1 would be down .* pod default/backup"):
+        handlers.carry_out(Request("1", "standby", {"node": "n1", "on": True}, "me", 0.0))
+    assert not world.cluster_state.overrides.nodes
+    for body in ({"node": "n3", "on": True}, {"node": "n1", "on": True, "anyway": True}, {"node": "n1", "on": False}):
+        handlers.carry_out(Request("2", "standby", body, "me", 0.0))
+
+
 def test_of_a_set_only_the_instance_stays_whose_disk_a_foreign_pod_uses() -> None:
     """That stop would fail, and its node be fenced."""
     text = """\
