@@ -6,11 +6,13 @@ import copy
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pytest
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
+from hamgr_agents.observation import settle
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.volume import VolumeAgent
 
@@ -107,14 +109,18 @@ def test_another_pod_of_the_resource_that_comes_meanwhile_ends_the_start(
     assert result().reason == "pod db-n2 of this resource exists on n2: stop it there, or fence it"
 
 
-def test_attachments_are_listed_before_the_attach_and_to_tell_the_kubelet(
-    world: ScriptedCluster, context: Context, cache: Cache
+def test_attachments_are_listed_once_until_the_kubelet_is_told(
+    world: ScriptedCluster, context: Context, cache: Cache, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    volume, lists = world.add_volume("data"), list[str]()
-    wait_until(lambda: cache.get(PVC, "data", "default") and cache.get(PV, volume.pv))
+    volume, lists, agent = world.add_volume("data"), list[str](), VolumeAgent()
+    # On a slow machine time would bring steps, and so would a Node that changes while it is told: each of them lists.
+    monkeypatch.setattr("hamgr_agents.volume.settle", partial(settle, pause_s=3600))
+    monkeypatch.setattr(agent, "_tell_kubelet", lambda *_: ActionResult(Ocf.OK, "told"))
+    claim = world.kube.get(PVC.path("data", "default"))
+    wait_until(lambda: cache.get(PVC, "data", "default") == claim and cache.get(PV, volume.pv))  # no news are to come
     ctx = replace(context("disk", "n1", claim="data"), kube=noting_lists(world.kube, lists))
-    assert VolumeAgent().perform("start", ctx).rc is Ocf.OK
-    assert lists.count(VOLUME_ATTACHMENT.collection()) == 2
+    assert agent.perform("start", ctx).reason == "told"
+    assert lists.count(VOLUME_ATTACHMENT.collection()) == 1
 
 
 def test_starts_end_though_the_watch_tells_nothing(world: ScriptedCluster, context: Context, cache: Cache) -> None:

@@ -174,7 +174,8 @@ def test_probes_that_come_again_at_once_do_not_hold_up_a_demotion(databases: Dat
     def probe() -> None:
         while not over.is_set():
             with contextlib.suppress(pymysql.MySQLError, OSError), master.session() as session:
-                session.one("SELECT SLEEP(0.05)")
+                # Not SLEEP(): now and then MariaDB takes seconds to end several connections that are in it.
+                session.one("SELECT BENCHMARK(2000000, 1 + 1)")
 
     probes = [threading.Thread(target=probe) for _ in range(8)]
     for each in probes:
