@@ -203,7 +203,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
-        self._events: dict[str, bool] = {}  # instance: `events` as it was reloaded, until its server has it
+        self._events: dict[str, bool | None] = {}  # instance: `events` as it was reloaded; None: its server has it
         self._certificates: dict[str, float] = {}  # instance: when its server has read its own last
 
     # -- its pod -------------------------------------------------------------------------------------------------
@@ -411,14 +411,15 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return super().reload_agent(ctx)
 
     def _tell_events(self, ctx: ActionContext, group: Group) -> None:
-        """Raises what sessions raise."""
+        """After a reload, and once in a term: the last leader may have died in one, or in a demotion, which switches
+        the scheduler off first. Raises what sessions raise."""
         with self._guard:
-            if self._events.get(ctx.instance) != group.terms.events:  # nothing is left, or this monitor is an old one
-                return
+            if self._events.get(ctx.instance, group.terms.events) != group.terms.events:
+                return  # nothing is left, or this monitor is an old one
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             set_events(session, events=group.terms.events, disabled=group.record().disabled_events)
         with self._guard:
-            self._events.pop(ctx.instance, None)
+            self._events[ctx.instance] = None
 
     def _tended(self, ctx: ActionContext, result: ActionResult) -> ActionResult:
         """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""

@@ -221,5 +221,12 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
     made.account = ("root", "wrong")  # no reason to restart the master: its monitor sees to it
     assert reloaded(1, events=False) == "ON"
     made.account, made.gone = ("root", "secret"), {0}
-    agent._tended(ActionContext("db", "n1", instance="db:1", interval_ms=1000), ActionResult(Ocf.OK))
+    monitor = ActionContext("db", "n1", instance="db:1", interval_ms=1000)
+    agent._tended(monitor, ActionResult(Ocf.OK))
     assert replica.sql("SELECT @@event_scheduler") == [("OFF",)]
+
+    # So it is left by a leader that dies in a reload, or after the first statement of a demotion.
+    made.terms, of_the_next = replace(made.terms, events=True), ReplicatedMariaDbAgent()
+    monkeypatch.setattr(of_the_next, "_group", lambda ctx: made.group(ctx.number))
+    of_the_next._tended(monitor, ActionResult(Ocf.OK))
+    assert replica.sql("SELECT @@event_scheduler") == [("ON",)]
