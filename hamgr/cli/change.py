@@ -61,6 +61,7 @@ class Preview:
 
     seen, happens: what would follow, for programs and in lines; None where the file in force cannot be read by this
     version, of which the new one may be the remedy.
+    forgets: the overrides that go with the resources that it removes, and that no rollback brings back.
     """
 
     cluster_file: ClusterFile
@@ -68,6 +69,7 @@ class Preview:
     difference: str = ""
     seen: Foresight | None = None
     happens: str = ""
+    forgets: tuple[str, ...] = ()
 
     @property
     def interrupted(self) -> tuple[str, ...]:
@@ -79,13 +81,17 @@ class Preview:
         if not self.difference or self.seen is None:
             return self.difference
         happens = self.happens or "  nothing: what runs goes on as it is"
+        if self.forgets:
+            names = ", ".join(self.forgets)
+            happens += f"\nThese overrides go with their resources, and a rollback does not bring them back: {names}"
         return f"{self.difference}\n\nWhat would happen now:\n{happens}"
 
     def document(self) -> dict[str, object]:
         """For programs."""
         seen = {"changes": None, "interrupts": None} if self.seen is None else plain(self.seen)
         revision = 0 if self.before is None else self.before.number
-        return {"cluster": self.cluster_file.cluster, "in-force": revision, "difference": self.difference, **seen}
+        told = {"cluster": self.cluster_file.cluster, "in-force": revision, "difference": self.difference}
+        return {**told, **seen, "forgets": list(self.forgets)}
 
 
 @cache  # a command looks at it before it speaks to the cluster, and again when it does
@@ -111,7 +117,8 @@ def preview(store: Store, change: Change) -> Preview:
     except CommandError:
         return Preview(cluster_file, before, told)
     seen = live.foresee(cluster_file)
-    return Preview(cluster_file, before, told, seen, what_happens(seen, live.usual_ms()))
+    forgets = live.overrides.beyond(live.overrides.of_configured(cluster_file.to_live_cib()))
+    return Preview(cluster_file, before, told, seen, what_happens(seen, live.usual_ms()), forgets)
 
 
 def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT, wait_s: float | None = None) -> int:

@@ -149,7 +149,7 @@ class Leader:
     def _forget_overrides(self, configuration: Cib) -> None:
         before = self._cluster_state.overrides
         kept = before.of_configured(configuration)
-        if gone := sorted(before.entries().keys() - kept.entries().keys()):
+        if gone := before.beyond(kept):
             self._cluster_state.set_overrides(kept)
             text = f"what was ordered about resources that have left the cluster file is forgotten: {', '.join(gone)}"
             self._recorder.emit("overrides_forgotten", text)

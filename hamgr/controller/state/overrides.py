@@ -78,6 +78,10 @@ class Overrides:
         orders = {f"order/{order.resource}/{order.name}": order for order in self.orders}
         return {**self.locations, **single, **tickets, **orders}
 
+    def beyond(self, other: Overrides) -> tuple[str, ...]:
+        """The names of the `entries` that the other has not, sorted."""
+        return tuple(sorted(self.entries().keys() - other.entries().keys()))
+
     # --- changing ----------------------------------------------------------------------------------------------------
 
     def prefer(self, resource: str, node: str, role: str = "", until: float | None = None) -> Overrides:

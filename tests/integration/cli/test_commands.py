@@ -18,6 +18,8 @@ from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli.group import hamgr
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.main import main
+from hamgr.controller.state.cluster_state import OVERRIDES
+from hamgr.controller.state.overrides import Overrides
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, Proof, StepTime, Target, new_record
@@ -517,6 +519,22 @@ def test_a_change_is_told_to_programs_with_what_it_would_do(store, tmp_path, cap
     assert json.loads(capsys.readouterr().out)["in-force"] == 2
     assert main(["config", "history", "-o", "json"]) == 0
     assert len(json.loads(capsys.readouterr().out)) == 2
+
+
+def test_a_change_names_the_overrides_that_go_with_what_it_removes(store, leadership, tmp_path, capsys):
+    """After the rollback that it advises, what was disabled would run."""
+    assert applied(tmp_path, CLUSTER) == 0
+    ordered = Overrides().resource_meta("db", "target-role", "Stopped").node_attribute("n1", "standby", "on")
+    leadership.fenced_txn(puts={OVERRIDES: ordered.to_json()})
+    other = tmp_path / "other.yaml"
+    other.write_text(f"{CLUSTER}# mine\n")
+    assert main(["config", "diff", str(other)]) == 0
+    assert "overrides" not in capsys.readouterr().out
+    other.write_text(CLUSTER.replace("id: db", "id: shop"))
+    assert main(["config", "diff", str(other)]) == 0
+    assert capsys.readouterr().out.endswith("a rollback does not bring them back: resource/db/target-role\n")
+    assert main(["apply", "-f", str(other), "-o", "json"]) == 0
+    assert json.loads(capsys.readouterr().out)["forgets"] == ["resource/db/target-role"]
 
 
 def completed(monkeypatch, capsys, *typed):
