@@ -71,14 +71,18 @@ class Disks:
         return list(findings.shared_disks(cib, self._workloads.known(), claims, active))
 
     def foreign_uses(self, cib: Cib) -> dict[str, str]:
-        """The resources that hold a disk which a foreign pod uses, each with the words for that."""
+        """The resources that hold or mount a disk which a foreign pod uses, each with `DISK: what uses it`. None of
+        them is started beside that pod."""
         if self._cache is None:
             return {}
         agents = self._cluster.agents
         holders = (each for each in primitives(cib) if holds_disk(agents, each.agent, values_of(each)))
         held = {claim: each.id for each in holders for claim in disks_of(values_of(each))}
         found = findings.foreign_pods(self._cache.list(POD), held, self._cluster_name)
-        return {held[claim]: findings.foreign_use(pod, claim) for pod, claim in found}
+        used = {claim: f"{held[claim]}: {findings.foreign_use(pod, claim)}" for pod, claim in found}
+        known = self._workloads.known()
+        uses = ((each.id, claim) for each in primitives(cib) for claim in claims_used(each, known, agents))
+        return {resource: used[claim] for resource, claim in uses if claim in used} if used else {}
 
     def holding_fence(self, node: str) -> str:
         """Why the fence of a node has to wait for the sake of a disk there; empty: it need not.

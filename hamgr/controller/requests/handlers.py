@@ -444,10 +444,13 @@ class RequestHandlers:
         self._orders.take(order.kind, by, overrides)
 
     def _restart(self, order: api.Restart, by: str) -> api.Done:
-        self._resource(order.resource)
-        if sets.is_replicated(self._parts, order.resource):
-            return sets.restart(self._parts, order.resource, by)
-        return self._orders.restart(order, by)
+        name = order.resource
+        self._resource(name)
+        is_set = sets.is_replicated(self._parts, name)
+        stopped = self._cluster_state.overrides.resource_meta(name, "target-role", "Stopped")
+        what = f"an instance of {name}" if is_set else name
+        self._orders.refuse_beside_foreign_pods(what, stopped, "`hamgr status` warns of it until then")
+        return sets.restart(self._parts, name, by) if is_set else self._orders.restart(order, by)
 
     def _set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         self._node(order.node)

@@ -111,16 +111,16 @@ class Orders:
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
 
     def refuse_beside_foreign_pods(self, what: str, wanted: Overrides, advice: str) -> None:
-        """Raises Refusal where the order would take a disk off its node that a foreign pod uses: what runs on it is
-        stopped first, and the disk goes nowhere before that pod has ended."""
+        """Raises Refusal where the order would stop a disk that a foreign pod uses, or what mounts it: neither is
+        started again, on any node, before that pod has ended."""
         cib, now = self._cib(), int(self._now())
         if not (used := self._foreign_uses(cib)):
             return
         here, without, after = places(cib, now), foresee(cib, now), foresee(self._cib(overrides=wanted), now)
-        for disk, why in used.items():
-            stays = here.get(disk, {}).keys() & without.places.get(disk, {}).keys()
-            if stays - after.places.get(disk, {}).keys():
-                text = f"{what} would be down for as long as another pod keeps {disk}: {why}. Nothing was changed"
+        for resource, why in used.items():
+            stays = here.get(resource, {}).keys() & without.places.get(resource, {}).keys()
+            if stays - after.places.get(resource, {}).keys():
+                text = f"{what} would be down for as long as another pod keeps {why}. Nothing was changed"
                 raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:

@@ -278,6 +278,19 @@ def test_nor_is_a_node_emptied_on_which_one_would() -> None:
         handlers.carry_out(Request("2", "standby", body, "me", 0.0))
 
 
+def test_nor_is_anything_restarted_that_could_not_start_beside_it() -> None:
+    objects = Objects()
+    world = settled(objects)
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+    objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
+    for resource in ("database", "disk", "db"):
+        with pytest.raises(Refusal, match=f"{resource} would be down .* keeps disk: pod default/backup"):
+            handlers.carry_out(Request("1", "restart", {"resource": resource}, "me", 0.0))
+    assert not world.cluster_state.overrides.resources
+    handlers.carry_out(Request("2", "restart", {"resource": "web"}, "me", 0.0))
+
+
 def test_of_a_set_only_the_instance_stays_whose_disk_a_foreign_pod_uses() -> None:
     """That stop would fail, and its node be fenced."""
     text = """\
@@ -297,3 +310,25 @@ resources:
     with pytest.raises(Refusal, match="another pod keeps disk:1"):
         handlers.carry_out(Request("1", "ban", {"resource": "set", "node": used}, "me", 0.0))
     handlers.carry_out(Request("2", "ban", {"resource": "set", "node": free}, "me", 0.0))
+
+
+def test_a_set_is_not_restarted_while_a_foreign_pod_uses_one_of_its_disks() -> None:
+    text = """\
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - clone: set
+    promotable: true
+    meta: {globally-unique: true, clone-max: 2, clone-node-max: 1}
+    of:
+      group: member
+      members: [{id: disk, agent: volume, params: {claim: "data-{instance}"}}, {id: db, agent: dummy}]
+"""
+    objects = Objects()
+    world = World.at_rest(text, cache=objects)
+    (used,) = world.where("disk:1")
+    spec = {"nodeName": used, "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data-1"}}]}
+    objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+    with pytest.raises(Refusal, match=r"an instance of set would be down .* keeps disk:1"):
+        handlers.carry_out(Request("1", "restart", {"resource": "set"}, "me", 0.0))
