@@ -225,12 +225,15 @@ class Controller:
     def _others_see(self) -> bool:
         """Whether another daemon sees the API server that we do not. While it is away for everybody, whoever leads goes
         on leading, and has time to see it again afterwards, as the others do."""
-        hosts = self._deps.store.read(HOSTS).entries
-        blind = {key.removeprefix(HOSTS) for key, entry in hosts.items() if _says_blind(entry.value)}
         now = self._deps.clock()
-        if not self._others() - blind:
+        if not self._seeing(self._others()):
             self._away_for_all_at = now
         return now - self._away_for_all_at > self._settings.api_stale_s
+
+    def _seeing(self, nodes: set[str]) -> set[str]:
+        """Those whose daemons do not say that they have lost sight of the API server."""
+        hosts = self._deps.store.read(HOSTS).entries
+        return nodes - {key.removeprefix(HOSTS) for key, entry in hosts.items() if _says_blind(entry.value)}
 
     def _others_may_manage(self) -> bool:
         """Whether our place was not offered yet to some daemon that is there now. One that could not read the cluster
@@ -242,11 +245,13 @@ class Controller:
         return bool(new)
 
     def _are_freer(self, others: set[str]) -> bool:
-        """Whether the daemon of one of these nodes had better lead."""
+        """Whether the daemon of one of these nodes had better lead. A blind one would not take the place, which would
+        go round among the others."""
         if self._deps.cache is None or self._deps.cache.seen_for_s(POD) < _REST_S:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
-        return has_freer(self._settings.node, others, pods)
+        node = self._settings.node
+        return has_freer(node, others, pods) and has_freer(node, self._seeing(others), pods)
 
     def _misses_one_of(self, others: set[str]) -> bool:
         """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""

@@ -22,6 +22,7 @@ from hamgr.controller.status.draft import Draft
 from hamgr.executor.executor import Executor, ExecutorDeps
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import Registry
+from hamgr.kube.host import HostView
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
 from hamgr.kube.services import SERVICE_NAME
 from hamgr.store import Store, StoreConfig, read_events
@@ -166,6 +167,19 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
     running.let_pass(15)
     assert running.leads
     assert offers() == 1
+
+
+def test_no_place_is_offered_to_a_blind_daemon(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It would not take it, and the others would pass it round for ever."""
+    monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
+    monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
+    store.transact(puts={"members/n2": {"node": "n2"}, "hosts/n2": HostView(blind=True).to_json()})
+    running = run(cache=CacheWithInstance())
+    wait_until(lambda: running.leads)
+    running.let_pass(15)
+    assert "handing_over" not in [event["code"] for _, event in read_events(store)]
+    store.transact(puts={"hosts/n2": HostView().to_json()})
+    wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
 
 
 def test_no_place_is_offered_while_a_host_may_have_crashed(
