@@ -189,5 +189,6 @@ class HostReporter:
         essence = (view.kubelet, disks, view.leftovers, view.blind, view.unseen)
         if not lease or self._said == (lease, essence):
             return
+        self._said = None  # a write whose answer is lost may have been made
         self._store.transact(puts={self._key: Leased(view.to_json(), lease)})
         self._said = (lease, essence)

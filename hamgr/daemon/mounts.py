@@ -35,6 +35,7 @@ from hamgr.store.watch import Watch
 ASK_TTL_S = 60
 FIRST_ANSWER_S = 0.25
 UNMOUNT_S = 0.5  # for which a first "still mounted" is not the last word: a kubelet unmounts in two rounds of 0.1 s
+_GIVEN_UP_S = 5.0  # who still waits for an answer looks more often
 _POLL_S = 0.01
 _LOOK_FOR_PROCESSES_S = 0.5  # it takes a look at each process of the machine
 _ALWAYS_BY = ("cgroup", "environment")
@@ -61,6 +62,7 @@ class _Question:
     id: str
     lease: int
     expires: float
+    wanted_at: float
 
 
 class MountQuestions:
@@ -112,11 +114,13 @@ class MountQuestions:
     def _question(self, node: str, subject: Subject) -> tuple[_Question, bool]:
         with self._lock:
             known = self._open.get((node, subject))
-            if known is not None and self._clock() < known.expires:
+            # The answer to one that was given up may be of a daemon that has died since, and from before a new mount.
+            if known is not None and self._clock() < min(known.expires, known.wanted_at + _GIVEN_UP_S):
+                known.wanted_at = self._clock()
                 return known, False
         expires = self._clock() + ASK_TTL_S / 2
         lease, _ = self._store.grant(ASK_TTL_S)
-        question = _Question(uuid.uuid4().hex, lease, expires)
+        question = _Question(uuid.uuid4().hex, lease, expires, self._clock())
         self._store.transact(puts={f"{ASKS}{node}/{question.id}": Leased(_body(subject), lease)})
         with self._lock:  # not while etcd writes: fifty starts ask at once
             self._open = {key: each for key, each in self._open.items() if self._clock() < each.expires}
@@ -291,6 +295,7 @@ class MountReporter:
 
     def _say(self, identity: str, question: _Asked, held: bool) -> None:
         answer = {"mounted": held, "node": self._node, "boot_id": self._boot_id, "at": time.time()}
+        question.said = None  # a write whose answer is lost may have been made
         try:
             self._store.transact(puts={ANSWERS + identity: Leased(answer, question.lease)})
         except LeaseLost:  # nobody waits any more

@@ -208,3 +208,14 @@ def test_a_question_that_stays_open_is_looked_at_again_when_the_mounts_have_chan
     wait_until(lambda: questions.unmounted("n1", DISK) is False)
     wait_until(lambda: questions.unmounted("n1", OTHER) is True)
     assert looks.count(DISK) == 1
+
+
+def test_the_answer_to_a_question_that_was_given_up_proves_nothing_later(store):
+    """The daemon may have died since, and the disk been mounted again."""
+    waited = [0.0]
+    questions = MountQuestions(store, clock=lambda: time.monotonic() + waited[0])
+    assert questions.unmounted("n1", DISK) is None
+    (asked,) = store.read(ASKS).entries
+    store.transact(puts={ANSWERS + asked.rpartition("/")[2]: {"mounted": False}})
+    waited[0] = 10.0
+    assert questions.unmounted("n1", DISK) is None

@@ -17,6 +17,7 @@ from fixtures.waiting import eventually, wait_until
 from hamgr.daemon.host import SILENCE_S, DiskWatch, HostReporter, KubeletWatch
 from hamgr.kube.host import DiskView, HostView, leftovers, mounted_volumes, room_needed
 from hamgr.kube.volumes import Volume
+from hamgr.store.errors import StoreUnavailable
 
 GIB = 1024**3
 
@@ -276,3 +277,23 @@ def test_leftovers_come_and_go_without_a_change_of_the_mounts(machine: Machine) 
     wait_until(lambda: machine.watch.found().leftovers == ("disk.test/x",))
     data.unlink()
     wait_until(lambda: machine.watch.found() == HostView())
+
+
+def test_a_complaint_whose_write_seemed_to_fail_is_taken_back() -> None:
+    written: list[str] = []
+
+    def transact(puts: Any) -> None:
+        written.append(puts["hosts/n1"].value["kubelet"])
+        if written[-1]:
+            raise StoreUnavailable("timed out")
+
+    troubles = iter(["", "it does not answer"])
+    store: Any = SimpleNamespace(transact=transact)
+    kubelet: Any = SimpleNamespace(trouble=lambda: next(troubles, ""), close=lambda: None)
+    disks: Any = SimpleNamespace(found=HostView, close=lambda: None)
+    reporter = HostReporter(store, "n1", lambda: 5, kubelet, disks, lambda: False)
+    reporter.start()
+    try:
+        wait_until(lambda: written == ["", "it does not answer", ""])
+    finally:
+        reporter.stop()
