@@ -18,6 +18,8 @@ _JOINING_S = 60.0  # from a Node's creation until it is Ready, which needs its n
 
 # How kubelets put it (pkg/kubelet/runtime.go).
 _RUNTIME_HANGS = ("container runtime is down", "PLEG is not healthy", "container runtime status check may not have")
+# What one says that has just been restarted, or whose network plugin is being replaced.
+_PASSES = ("status check may not have", "has yet to be successful", "network not ready", "CSINode is not yet")
 
 
 def ready(node: Mapping[str, Any]) -> bool | None:
@@ -52,6 +54,13 @@ def runtime_trouble(node: Mapping[str, Any]) -> str:
     said = str(found.get("message") or "")
     hangs = found.get("status") == "False" and any(sign in said for sign in _RUNTIME_HANGS)
     return said if hangs else ""
+
+
+def may_recover(node: Mapping[str, Any]) -> bool:
+    """Whether its kubelet calls it not ready for a reason that passes by itself, as after `systemctl restart kubelet`
+    (kubernetes#124397)."""
+    found = condition(node, "Ready")
+    return found.get("status") == "False" and any(sign in str(found.get("message")) for sign in _PASSES)
 
 
 def boot_id(node: Mapping[str, Any]) -> str:

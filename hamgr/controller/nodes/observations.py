@@ -24,6 +24,7 @@ from hamgr.store.values import Change, Snapshot
 _HEARD_FOR_S = 5.0  # an answer that is older says nothing any more
 _EXPIRY_S = 1.0  # etcd looks for leases that have run out twice a second
 _SILENT_S = 21.0  # two renewals, of those that we would have seen
+_RECOVERS_S = 25.0  # two reports of a kubelet that has just been restarted
 _KEY_STAYS_TTLS = 3  # with a change of etcd's leader, which begins the lease anew
 _KUBELET_ANSWERS_S = 2.0  # or it does not; its port is dialed for 1 s
 _LATE_S = 10.5  # kubelets renew their Lease each 10 s, give or take four hundredths
@@ -57,6 +58,8 @@ class NodeObservations:
         self._gone_since: dict[str, float] = {}
         self._ttl_s: dict[str, int] = {}  # of member leases that are gone
         self._began = clock()
+        self._unready: dict[str, tuple[object, float]] = {}  # node: since when by its own word, and by our clock
+        self._none_heard_at = -inf  # when no member's kubelet got through to the API server, last
         self.members: dict[str, MemberInfo] = members_of(snapshot)
         self._last_boot: dict[str, str] = {node: info.boot_id for node, info in self.members.items()}
         self._ended_boots: dict[str, set[str]] = {}  # node: boots before the one that its hamgrd was last seen in
@@ -133,13 +136,32 @@ class NodeObservations:
         obj = self.node_object(node)
         if obj is None:
             return ""
-        if said := kube_nodes.runtime_trouble(obj):
+        if (said := kube_nodes.runtime_trouble(obj)) and not self._is_recovering(node, obj):
             return f"its container runtime hangs: {said}"
+        if kube_nodes.condition(obj, "Ready").get("status") != "Unknown" or not self._is_unheard(node):
+            return ""
+        if self.no_kubelet_is_heard():
+            self._none_heard_at = self._clock()
+        is_its_own = self._clock() - self._none_heard_at > _SILENT_S  # they come back one after the other
+        return "Kubernetes has not heard of it for most of a minute" if is_its_own else ""
+
+    def _is_unheard(self, node: str) -> bool:
         age_s = None if self._leases is None else self._leases.age_s(node)
-        silent_s = 0.0 if age_s is None else min(age_s, self.seen_for_s())
-        if kube_nodes.condition(obj, "Ready").get("status") == "Unknown" and silent_s > _SILENT_S:
-            return "Kubernetes has not heard of it for most of a minute"
-        return ""
+        return age_s is not None and min(age_s, self.seen_for_s()) > _SILENT_S
+
+    def no_kubelet_is_heard(self) -> bool:
+        """Whether the kubelets of all members have ceased to renew their Leases, as when their load balancer or their
+        certificates fail. That is held against none of them: nothing could be started elsewhere. From any thread."""
+        members = tuple(self.members)
+        return len(members) > 1 and all(map(self._is_unheard, members))
+
+    def _is_recovering(self, node: str, obj: Mapping[str, Any]) -> bool:
+        if not kube_nodes.may_recover(obj):
+            return False
+        since, known = kube_nodes.condition(obj, "Ready").get("lastTransitionTime"), self._unready.get(node)
+        if known is None or known[0] != since:
+            known = self._unready[node] = (since, self._clock())
+        return self._clock() - known[1] < _RECOVERS_S
 
     def promise(self, node: str) -> Promise | None:
         """By when the node stops its own instances; None when nothing makes sure of it, or of an earlier boot alone."""
@@ -249,6 +271,7 @@ class NodeObservations:
             ready=None if obj is None else bool(kube_nodes.ready(obj)),
             deleted=obj is None and self._cache is not None and self._cache.seen_for_s(NODE) > 0,
             unknown=obj is not None and kube_nodes.condition(obj, "Ready").get("status") == "Unknown",
+            recovering=obj is not None and self._is_recovering(node, obj),
             lease_age_s=lease_age_s,
             answers=contact is not None and contact.answers,
             silent_s=None if contact is None else contact.silent_for_s,

@@ -331,6 +331,12 @@ class Reporter:
 
     def _kubelets(self) -> Iterator[Finding]:
         """Kubelets that do not work, of nodes that are there."""
+        if self._observations.no_kubelet_is_heard():
+            text = (
+                "no member's kubelet gets through to the API server: nothing can be started or stopped, and Kubernetes "
+                "takes all pods out of Services with a selector: look at the kubelets' load balancer and certificates"
+            )
+            yield Finding("kubelet-silent", text, CRITICAL)
         for node in self._cluster.nodes:
             why = self._observations.host(node).kubelet
             if why and self._cluster_state.membership(node) is MembershipState.MEMBER:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import MappingProxyType, SimpleNamespace
 from typing import Any
 
+from hamgr.controller.nodes.membership import Limits, MembershipState, judge
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.heartbeat.hearing import Hearing
 from hamgr.heartbeat.message import Heartbeat
@@ -194,3 +196,67 @@ def test_a_silent_member_is_lost_when_its_kubelet_has_answered_before_and_does_n
     contact[0] = Contact(False, 0.8)
     assert observations.of("n1", was_member=True).silent
     assert not observations.of("n1", was_member=False).silent, "it is down already"
+
+
+class Kubernetes:
+    """Three members whose kubelets have just renewed their Leases."""
+
+    NODES = ("n1", "n2", "n3")
+
+    def __init__(self) -> None:
+        self.now = 100.0
+        self.ready = {node: {"type": "Ready", "status": "True"} for node in self.NODES}
+        cache: Any = SimpleNamespace(
+            get=lambda _kind, node: {"status": {"conditions": [self.ready[node]]}}, seen_for_s=lambda _kind: 1000.0
+        )
+        members = {f"members/{node}": Entry({"node": node, "boot_id": "b"}, 1, 1) for node in self.NODES}
+        self._ages = LeaseAges(clock=lambda: self.now)
+        self.seen = NodeObservations(Snapshot("members/", 1, members), cache, self._ages, lambda: self.now)
+        self.after(0, *self.NODES)
+
+    def after(self, seconds: float, *renewing: str) -> None:
+        self.now += seconds
+        for node in renewing:
+            lease = {"metadata": {"name": node, "namespace": "kube-node-lease"}, "spec": {"renewTime": str(self.now)}}
+            self._ages.observe(LEASE, "MODIFIED", lease, None)
+
+    def without_kubelet(self) -> list[str]:
+        return [node for node in self.NODES if self.seen.host(node).kubelet]
+
+    def without_hamgrd(self, node: str) -> MembershipState:
+        return judge(MembershipState.KUBELET, replace(self.seen.of(node), member=False), Limits())
+
+
+RESTARTED = (
+    "[container runtime status check may not have completed yet, PLEG is not healthy: pleg has yet to be successful]"
+)
+
+
+def test_a_kubelet_that_was_restarted_has_two_reports_to_become_ready_each_time() -> None:
+    world = Kubernetes()
+    for since in ("10:00", "11:00"):
+        world.ready["n1"] |= {"status": "False", "message": RESTARTED, "lastTransitionTime": since}
+        for seconds in (0, 24):
+            world.after(seconds, "n1")
+            assert (world.without_kubelet(), world.without_hamgrd("n1")) == ([], MembershipState.KUBELET)
+        world.after(1, "n1")
+        assert (world.without_kubelet(), world.without_hamgrd("n1")) == (["n1"], MembershipState.LOST)
+
+
+def test_a_new_network_plugin_is_waited_for_and_a_shutdown_is_not() -> None:
+    world = Kubernetes()
+    world.ready["n1"] |= {"status": "False", "message": "container runtime network not ready: NetworkReady=false"}
+    world.ready["n2"] |= {"status": "False", "message": "node is shutting down"}
+    assert world.without_hamgrd("n1") is MembershipState.KUBELET
+    assert world.without_hamgrd("n2") is MembershipState.LOST
+
+
+def test_kubelets_that_all_lose_the_api_server_are_not_blamed_until_the_others_have_been_back_for_a_while() -> None:
+    world = Kubernetes()
+    world.after(50)
+    world.ready["n1"]["status"] = "Unknown"  # the first one: the others follow within seconds
+    assert (world.seen.no_kubelet_is_heard(), world.without_kubelet()) == (True, [])
+    world.after(10, "n2", "n3")
+    assert (world.seen.no_kubelet_is_heard(), world.without_kubelet()) == (False, [])
+    world.after(12, "n2", "n3")
+    assert world.without_kubelet() == ["n1"]
