@@ -1,7 +1,7 @@
 """The `mariadb` agent: a pod that is asked in SQL whether it still is a database.
 
 Only the server's silence counts as trouble. A refused password or too many connections is an answer from a living
-server, and restarting it would cure neither: such an answer is reported and nothing is done.
+server, and restarting it would cure neither: such an answer is warned of and nothing is done.
 
 A server on a dead disk answers queries for as long as it finds everything in memory. So a row is written each time, and
 one that does not come back, or meets an I/O error, is a disk that serves nobody here. What waits for a lock waits for
@@ -20,7 +20,7 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.metadata import Capabilities, Metadata, Parameter
 from hamgr.executor.sets import UNSAFE
-from hamgr.kube.errors import KubeError
+from hamgr.kube.errors import KubeError, Unavailable
 from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of
 from hamgr.kube.pods import address_of, grace_of
 from hamgr_agents.durability import SETTINGS, risks
@@ -28,7 +28,7 @@ from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
-from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Login, Session, is_silence, writing
+from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Lingers, Login, Session, is_silence, writing
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -94,6 +94,11 @@ _CHECK_DURABILITY = Parameter(
 _LOST = 2013  # the client's own: no answer to a statement
 _TOO_MANY_CONNECTIONS = 1040
 _NO_DATABASE, _NO_TABLE, _NOT_ALLOWED = 1049, 1146, 1227
+_PASSING = (1040, 1053, 1205, 1213, 1317, 1927)  # no connection just now, a shutdown, a lock, a KILL
+
+_WELL = Answer(heard=True, unprobed="")
+_NAME_AN_ACCOUNT = "the parameters user, secret and secret_key say how hamgr logs in"
+_LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_probe: false"
 
 # The binary log is for what others are to know: the row is nobody's business, and must not wait for a replica either.
 _FOR_US_ALONE = "SET SESSION sql_log_bin = 0"
@@ -134,10 +139,13 @@ class MariaDbAgent(PodAgent):
         import pymysql  # 50 ms of import, and only here
 
         where = f"MariaDB in pod {name_of(pod)}"
+        password, unread = "", ""
         try:
             password = self.password(ctx, pod)
-        except (KubeError, KeyError, ValueError) as error:
+        except Unavailable as error:
             return Answer(remark=f"{where} is not asked in SQL: {_sentence(error)}")
+        except (KubeError, KeyError, ValueError) as error:  # its silence is heard without a password, too
+            unread = f"{where} cannot be asked in SQL: {_sentence(error)}"
         login = self.login(ctx, pod, password)
         try:
             with Session(login) as session:
@@ -149,9 +157,10 @@ class MariaDbAgent(PodAgent):
                 told = "has no connection left (max_connections): it takes no new clients, and its disk is not watched"
                 return Answer(degraded=f"{where} {told}", heard=True)
             if code in _ALIVE:
-                return Answer(remark=f"{where} {_ALIVE[code]}: {said}", heard=True)
+                why = unread or f"{where} {_ALIVE[code]}: {said}"
+                return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
             return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))
-        return replace(self._write(ctx, login, where) if writes else Answer(heard=True), attributes=attributes)
+        return replace(self._write(ctx, login, where) if writes else _WELL, attributes=attributes)
 
     def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
         """What a monitor has put on record of a server that answers: how it would lose acknowledged writes."""
@@ -200,15 +209,15 @@ class MariaDbAgent(PodAgent):
                 _write_row(session)
         except AtWork:  # it writes as well: the next monitor tells
             return Answer(heard=True)
-        except TimeoutError as error:  # our last session still waits for its own row
-            return _hung(login, where, f"{hung}: {error}")
+        except Lingers as error:  # our last session, or the last leader's, still waits for its own row
+            return _hung(login, where, f"{hung}: {error}", overdue=error.for_s >= bound)
         except pymysql.MySQLError as error:
             if _code_and_text(error)[0] == _LOST and "timed out" in str(error):
                 return _hung(login, where, hung)
             return _judge_write(error, where)
         except OSError as error:
             return Answer(trouble=f"{where} does not answer: {error}")
-        return Answer(heard=True)
+        return _WELL
 
     def login(self, ctx: ActionContext, pod: Obj, password: str) -> Login:
         """How the server in a pod is asked."""
@@ -242,22 +251,26 @@ def port_of(ctx: ActionContext) -> int:
     return ctx.integer("sql_port") or ctx.integer("port") or _DEFAULT_PORT
 
 
-def _hung(login: Login, where: str, told: str) -> Answer:
-    """Of a server on which a row does not come back: what waits for space waits on a disk that answers."""
+def _hung(login: Login, where: str, told: str, *, overdue: bool = True) -> Answer:
+    """Of a server on which a row does not come back: what waits for space waits on a disk that answers.
+
+    overdue: the row has had its time; else the next monitor tells.
+    """
     import pymysql
 
+    verdict = Answer(broken=told, hangs=True, heard=True) if overdue else Answer(heard=True)
     try:
         session = Session(login)
     except (pymysql.MySQLError, OSError) as error:
         if is_silence(error):  # it may be the way to it that hangs
             return Answer(trouble=f"{where} does not answer: {_code_and_text(error)[1]}")
-        return Answer(broken=told, hangs=True, heard=True)
+        return verdict
     starving = 0
     with session, suppress(pymysql.MySQLError, OSError):
         starving = session.one(f"SELECT {STARVING}")
     if starving:
         return Answer(degraded=f"{where} cannot write, since its disk is full: it waits for space", heard=True)
-    return Answer(broken=told, hangs=True, heard=True)
+    return verdict
 
 
 def _judge_write(error: Exception, where: str) -> Answer:
@@ -269,7 +282,8 @@ def _judge_write(error: Exception, where: str) -> Answer:
         return Answer(degraded=f"{where} cannot write, since its disk is full: {said}", heard=True)
     if _BROKEN.search(said):
         return Answer(broken=f"{where} cannot write to its disk: {said}", heard=True)
-    return Answer(remark=f"{where} did not write hamgr's row: {said}", heard=True)
+    why = f"{where} did not write hamgr's row: {said}"
+    return Answer(remark=why, heard=True, unprobed=None if code in _PASSING else f"{why}; {_LET_IT_WRITE}")
 
 
 def _code_and_text(error: Exception) -> tuple[int, str]:

@@ -771,14 +771,14 @@ def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], resu
     """A turn's result once the settings are again what they were at the start; where that fails the rest goes on."""
     import pymysql
 
-    result = replace(result, attributes={f"{UNSAFE}{ctx.instance}": None})
+    result = replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": None})
     if not changed:
         return result
     try:
         drift.set_back(group, changed)
     except (pymysql.MySQLError, OSError) as error:
         why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
-        return replace(result, attributes={f"{UNSAFE}{ctx.instance}": why})
+        return replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": why})
     return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
 
 

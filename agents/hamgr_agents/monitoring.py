@@ -33,7 +33,8 @@ class Answer:
 
     degraded: it serves, and something has to be done about it that no recovery does. broken: it cannot serve here, and
     waiting helps nothing. hangs: nor will its processes end when they are told to. heard: it has said so itself, from
-    the pod's own address. attributes: for its node, as in `ActionResult`.
+    the pod's own address. unprobed: why its disk could not be tried, and what to do; empty: it was, or need not be;
+    None: nothing new is known about that. attributes: for its node, as in `ActionResult`.
     """
 
     trouble: str = ""
@@ -42,7 +43,13 @@ class Answer:
     degraded: str = ""
     broken: str = ""
     hangs: bool = False
+    unprobed: str | None = None
     attributes: Mapping[str, str | None] = field(default_factory=dict)
+
+    @property
+    def is_well(self) -> bool:
+        """Whether it has answered, and has nothing to say."""
+        return self.heard and not (self.trouble or self.remark or self.degraded or self.broken)
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import UNPROBED
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
@@ -446,7 +447,7 @@ class PodAgent(Agent):
 
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
         if judged.state is PodState.UNREADY and self.goes_by_answer(ctx) and (run := unready_run(pod)):
-            if self.ask(ctx, pod) != Answer(heard=True):  # whatever it has to say is for the probe to judge
+            if not self.ask(ctx, pod).is_well:  # whatever it has to say is for the probe to judge
                 return Due(judged.why, _ASK_AGAIN_S)
             _annotate(ctx, pod, ANNOTATION_ANSWERED, run)
             return ActionResult(Ocf.OK)
@@ -578,7 +579,10 @@ class PodAgent(Agent):
             why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
             return ActionResult(Ocf.ERR_GENERIC, why)
         answer = self.ask(ctx, pod) if judged.state in (PodState.READY, PodState.CUT_OFF) else Answer()
-        return replace(self._patience.judge(ctx, pod, judged, answer), attributes=answer.attributes)
+        attributes = dict(answer.attributes)
+        if ctx.interval_ms and answer.unprobed is not None:
+            attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
+        return replace(self._patience.judge(ctx, pod, judged, answer), attributes=attributes)
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -196,6 +197,14 @@ class AtWork(TimeoutError):
     """Another action of this process writes to the server, and does not end in time: no fault of the server's."""
 
 
+class Lingers(TimeoutError):
+    """An earlier writing session was told to end, and has not. ``for_s``: since when it is at its last statement."""
+
+    def __init__(self, for_s: float) -> None:
+        super().__init__("an earlier session of hamgr's does not end")
+        self.for_s = for_s
+
+
 class _Turns:
     """Of this process one writing session at a time for each server; the others wait."""
 
@@ -223,7 +232,7 @@ def writing(login: Login, admit: Admit, wait_s: float = 10.0) -> Iterator[Sessio
     """A session that may change something: admitted by the leader's gate, and the only one of hamgr's.
 
     SQL knows no precondition. So what writes ends the session of whoever wrote for us before, a leader that was frozen
-    in the middle of it say. wait_s: for other actions of this process. Raises also Barred, TimeoutError.
+    in the middle of it say. wait_s: for other actions of this process. Raises also Barred, AtWork, Lingers.
     """
     with _TURNS.of(login, wait_s):
         admit(f"SQL to {login.host}", login.bound_s)
@@ -253,7 +262,18 @@ def end_others(session: Session) -> None:
             if error.args[:1] != (_NO_SUCH_THREAD,):
                 raise
     if not locked(session, 1):
-        raise TimeoutError("an earlier session of hamgr's does not end")
+        raise Lingers(_holder_busy_s(session))
+
+
+def _holder_busy_s(session: Session) -> float:
+    """For how long the writing session is at its statement; infinite where the server cannot even tell that."""
+    import pymysql
+
+    try:
+        asked = "SELECT MAX(time_ms) FROM information_schema.processlist WHERE id = IS_USED_LOCK(%s)"
+        return float(session.one(asked, _SESSION) or 0) / 1000
+    except (pymysql.MySQLError, OSError):
+        return math.inf
 
 
 def locked(session: Session, wait_s: int) -> bool:

@@ -24,6 +24,7 @@ __all__ = [
     "SEED",
     "STATE",
     "STOPPED",
+    "UNPROBED",
     "UNPROMOTED",
     "UNSAFE",
     "UNWATCHED",
@@ -53,7 +54,9 @@ ALONE = "alone-"
 lost, it is started elsewhere right away, and not only after another one has refused its promotion."""
 UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE)
+UNPROBED = "unprobed-"
+"""Prefix of an attribute of any instance that says why its monitor would not notice a disk that hangs: a warning."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

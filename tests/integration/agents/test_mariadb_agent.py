@@ -214,9 +214,9 @@ def test_a_monitor_says_how_a_failover_would_lose_writes(
     assert f"{tmp_path}/data/ is on no claim" in on_no_claim
     assert (result.rc, unsynced.startswith("innodb_flush_log_at_trx_commit is 2")) == (Ocf.OK, True)
     server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1")
-    assert agent.perform("monitor", ctx).attributes == {"unsafe-db": on_no_claim}
+    assert agent.perform("monitor", ctx).attributes["unsafe-db"] == on_no_claim
     accepted = replace(ctx, params={**ctx.params, "check_durability": "false"})
-    assert agent.perform("monitor", accepted).attributes == {"unsafe-db": None}
+    assert agent.perform("monitor", accepted).attributes["unsafe-db"] is None
 
 
 def test_a_hung_server_has_the_grace_and_no_more(
@@ -317,6 +317,7 @@ def test_a_refusal_is_an_answer(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:
     agent, ctx, now = monitored(context, params)
+    ctx = replace(ctx, interval_ms=10_000)
     wrong = base64.b64encode(b"wrong").decode()
     world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"pw": wrong}})
     for _ in range(2):
@@ -324,11 +325,38 @@ def test_a_refusal_is_an_answer(
         result = agent.perform("monitor", ctx)
         assert result.rc is Ocf.OK
         assert "refuses the monitoring account's password" in result.reason
+        assert str(result.attributes["unprobed-db"]).startswith(result.reason)
         assert result.heard
+    world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"pw": base64.b64encode(b"secret").decode()}})
+    assert agent.perform("monitor", ctx).attributes["unprobed-db"] is None
+
+
+def test_a_server_whose_password_cannot_be_read_is_warned_of_and_its_silence_is_heard(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
+) -> None:
+    agent, ctx, now = monitored(context, params)
+    ctx = replace(ctx, interval_ms=10_000)
     world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"pw": None}})
-    unasked = agent.perform("monitor", ctx)
-    assert "Secret default/db-root has no key pw" in unasked.reason
-    assert not unasked.heard
+    result = agent.perform("monitor", ctx)
+    assert result.rc is Ocf.OK
+    assert "Secret default/db-root has no key pw" in str(result.attributes["unprobed-db"])
+    server.freeze()
+    assert "does not answer" in agent.perform("monitor", ctx).reason
+    now[0] += 10.1
+    assert agent.perform("monitor", ctx).rc is Ocf.ERR_GENERIC
+
+
+def test_an_account_that_may_not_write_the_row_is_warned_of_unless_none_is_wanted(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
+) -> None:
+    agent, ctx, _ = monitored(context, params)
+    server.sql("CREATE USER looker IDENTIFIED BY 'secret'")
+    ctx = replace(ctx, interval_ms=10_000, params={**ctx.params, "user": "looker"})
+    result = agent.perform("monitor", ctx)
+    assert result.rc is Ocf.OK
+    assert "let the monitoring account write to hamgr.probe" in str(result.attributes["unprobed-db"])
+    accepted = replace(ctx, params={**ctx.params, "write_probe": "false"})
+    assert agent.perform("monitor", accepted).attributes["unprobed-db"] is None
 
 
 def connect_if_possible(server: Server) -> Any:
@@ -368,8 +396,8 @@ def test_a_write_that_waits_for_a_lock_says_nothing_against_the_disk(
             cursor.execute("FLUSH TABLES WITH READ LOCK")
         for _ in range(2):
             now[0] += 20
-            result = agent.perform("monitor", ctx)
-            assert (result.rc, result.heard) == (Ocf.OK, True)
+            result = agent.perform("monitor", replace(ctx, interval_ms=10_000))
+            assert (result.rc, result.heard, "unprobed-db" in result.attributes) == (Ocf.OK, True, False)
             assert "did not write hamgr's row: Lock wait timeout" in result.reason
     finally:
         blocker.close()
@@ -386,6 +414,24 @@ def test_a_disk_that_hangs_is_noticed_though_the_server_answers(
     assert server_on_disk.sql("SELECT 1") == [(1,)]
     disk.unstall("pvc-1")
     wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.OK)
+
+
+def test_the_row_of_the_last_leader_has_as_long_as_any_other(
+    world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore
+) -> None:
+    """Its commit cannot be killed. A disk that was slow for a second just then had its node fenced."""
+    agent, ctx, _ = monitored(
+        context, params_for(server_on_disk, world) | {"write_timeout": "60s", "sql_timeout": "3s"}
+    )
+    with Session(Login("127.0.0.1", server_on_disk.port, "root", "secret", bound_s=0.3)) as past:
+        assert locked(past, 0)
+        disk.stall("pvc-1")
+        with pytest.raises(pymysql.OperationalError, match="timed out"):
+            past.run("REPLACE INTO hamgr.probe VALUES (1, NOW())")
+    assert agent.perform("monitor", ctx).rc is Ocf.OK
+    overdue = agent.perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "2s"}))
+    assert overdue.rc is Ocf.ERR_GENERIC
+    assert "an earlier session of hamgr's does not end" in overdue.reason
 
 
 def test_a_server_that_falls_silent_in_the_middle_of_the_write_has_its_grace(
