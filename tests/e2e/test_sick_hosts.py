@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -19,6 +20,7 @@ from hamgr.fencer.records import Outcome
 from hamgr.kube.connection import KubeConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import ENDPOINT_SLICE, SERVICE, uid_of
+from hamgr.kube.pods import is_ready
 from hamgr.kube.services import left_over
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
@@ -99,6 +101,46 @@ def test_an_api_server_that_is_away_for_longer_than_nodes_may_be_silent(live: Li
     live.await_whole()
     assert stays(lambda: live.identity() in (identity, ("", 0)), 100)
     assert len(live.fences()) == fences
+
+
+def test_a_restarted_kubelet_that_is_not_ready_at_first(live: LiveCluster) -> None:
+    """Its first report may come before its first look at the runtime, and Kubernetes marks the pods as not ready."""
+    host, identity, fences = live.host(), live.identity(), len(live.fences())
+    said = "container runtime status check may not have completed yet"
+    unready = {"type": "Ready", "status": "False", "reason": "KubeletNotReady", "message": said}
+    with live.writing("restarted") as writer:
+        live.sandbox.kill_kubelet(host, stay_down=True)
+        try:
+            live.request("patch", f"/api/v1/nodes/{host}/status", {"status": {"conditions": [unready]}})
+            live.wait(lambda: not is_ready(live.active_pod()))
+            assert stays(lambda: len(live.fences()) == fences, 40)
+        finally:
+            live.sandbox.host(host).start_service(plane.NODE_AGENT)
+        live.await_whole()
+        live.await_more(writer)
+    assert (live.identity(), len(live.fences())) == (identity, fences)
+
+
+def test_kubelets_that_all_lose_the_api_server(live: LiveCluster) -> None:
+    """As when their load balancer fails. Nothing could start elsewhere, so what runs is left alone."""
+    identity, fences = live.identity(), len(live.fences())
+    files = {node: live.sandbox.layout.node_kubeconfig(node) for node in live.sandbox.node_names}
+    before = {node: file.read_text() for node, file in files.items()}
+
+    def restart_with(texts: dict[str, str]) -> None:
+        for node, text in texts.items():
+            files[node].write_text(text)
+            live.sandbox.kill_kubelet(node)
+
+    try:
+        restart_with({node: re.sub(r"(https://[\d.]+):\d+", r"\1:1", text) for node, text in before.items()})
+        live.wait(lambda: [f for f in live.status().findings if (f.code, f.severity) == ("kubelet-silent", CRITICAL)])
+        live.wait(lambda: not is_ready(live.active_pod()))
+        assert stays(lambda: len(live.fences()) == fences, 100)
+    finally:
+        restart_with(before)
+    live.await_whole()
+    assert (live.identity(), len(live.fences())) == (identity, fences)
 
 
 def test_a_crash_while_the_controller_manager_is_away(live: LiveCluster) -> None:
