@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from fixtures.live_cluster import CLUSTER
 
@@ -50,6 +52,7 @@ def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fence
     assert live.hamgr("standby", host, "--anyway").returncode == 0
     live.wait(lambda: any(each.code == "put_off" and "backup" in each.text for each in live.events()))
     live.wait(lambda: any(each.code == "held-up" and "backup" in each.text for each in live.status().findings))
+    live.wait(lambda: any(re.search("is down.*: the stop of .* held up", each.text) for each in live.status().findings))
     live.request("delete", f"{_PODS}/backup")
     live.wait(lambda: live.moved_from(host))
     assert (live.fences(), live.status().failed) == (fences, ())

@@ -24,7 +24,7 @@ from hamgr.api.status import (
 from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
-from hamgr.executor.sets import READS, UNSAFE, WRITES
+from hamgr.executor.sets import READS, UNPROBED, UNSAFE, WRITES
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -68,7 +68,8 @@ class Insight:
     accounts: of each primitive that is down, what the scheduler says about it now. under_way: the resources that the
     transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
     primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
-    primitive, what is missing outside for its start.
+    primitive, what is missing outside for its start. held_up: by primitive, the action that is held up and keeps it
+    from starting.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -77,6 +78,7 @@ class Insight:
     stranded: Mapping[str, Stranded] = field(default_factory=dict)
     unwarmed: Mapping[str, str] = field(default_factory=dict)
     waiting: Mapping[str, str] = field(default_factory=dict)
+    held_up: Mapping[str, str] = field(default_factory=dict)
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -98,7 +100,7 @@ def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     yield from _of_fences(doc)
     for resource in doc.resources:
         yield from _of_orphan(resource, doc, insight) if resource.orphaned else _of_resource(resource, doc, insight)
-    yield from _of_durability(doc)
+    yield from _of_attributes(doc)
     yield from _of_replicas(doc)
     yield from _of_failures(doc)
 
@@ -184,15 +186,21 @@ def _node_of(target: str) -> str:
     return "" if "/" in target else target
 
 
-def _of_durability(doc: StatusDoc) -> Iterator[Finding]:
+_WARNED_OF = {
+    UNSAFE: ("writes-unsafe", "may lose acknowledged writes"),
+    UNPROBED: ("disk-unprobed", "would not fail over if its disk hung"),
+}
+
+
+def _of_attributes(doc: StatusDoc) -> Iterator[Finding]:
     """What agents have said of the instances that run."""
     attributes = {node.name: node.attributes for node in doc.nodes}
     for leaf in doc.leaves():
         for node in leaf.nodes:
             said = attributes.get(node, {})
-            if why := said.get(f"{UNSAFE}{leaf.id}") or said.get(f"{UNSAFE}{base_of(leaf.id)}"):
-                text = f"{leaf.id} on {node} may lose acknowledged writes: {why}"
-                yield Finding("writes-unsafe", text, resource=leaf.id, node=node)
+            for prefix, (code, risk) in _WARNED_OF.items():
+                if why := said.get(f"{prefix}{leaf.id}") or said.get(f"{prefix}{base_of(leaf.id)}"):
+                    yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
 
 
 def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
@@ -291,6 +299,8 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     if not moving and not insight.deciding:
         return Finding("resource-down", f"{what} is down and should run: {why}", CRITICAL, resource=top.id)
     doing = "it is being started" if moving else why
+    if held := next((insight.held_up[leaf.id] for leaf in down if leaf.id in insight.held_up), ""):
+        doing = f"{held} is held up"
     return Lasting(
         Finding(
             "resource-down",

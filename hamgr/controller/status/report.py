@@ -21,7 +21,7 @@ from hamgr.controller.placement.node_constraints import SHARED, WAITS
 from hamgr.controller.status.draft import Draft, time_text
 from hamgr.controller.status.health import Insight, Lasting, Patience, assess, needing_reasons
 from hamgr.controller.status.outlook import Outlook
-from hamgr.controller.status.progress import progress
+from hamgr.controller.status.progress import held_back, progress
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
@@ -180,6 +180,13 @@ class Reporter:
         moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
         insight = Insight(
             under_way=frozenset(moving),
+            held_up={
+                action.resource: f"the {op.task} of {op.name} on {op.node}"
+                for op, _ in self._executor.held_up()
+                for run in self._transitions.all
+                for action in held_back(run, op.task, op.name, op.node)
+                if action.task in _BRINGS
+            },
             deciding=self._transitions.wanted and self._transitions.run is None,
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),

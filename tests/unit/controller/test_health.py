@@ -158,6 +158,24 @@ def test_what_may_lose_acknowledged_writes_is_a_warning() -> None:
     assert (finding.severity, finding.text) == (WARNING, "db on n1 may lose acknowledged writes: set sync_binlog to 1")
 
 
+def test_a_disk_that_nobody_tries_is_a_warning() -> None:
+    (finding,) = found(replace(WELL, nodes=(replace(N1, attributes={"unprobed-db": "wrong password"}), N2)))
+    assert (finding.severity, finding.text) == (
+        WARNING,
+        "db on n1 would not fail over if its disk hung: wrong password",
+    )
+
+
+def test_what_waits_for_an_action_that_is_held_up_is_not_said_to_be_started() -> None:
+    down, coming = replace(WELL, resources=(replace(DB, nodes=(), role="Stopped"),)), frozenset({"db"})
+
+    def said(**held_up: str) -> list[str]:
+        return [each.text for each in found(down, Insight(under_way=coming, held_up=held_up))]
+
+    assert "it is being started" in said()[0]
+    assert said(db="the stop of disk on n1") == ["db is down: the stop of disk on n1 is held up"]
+
+
 def test_a_fence_that_has_failed_is_critical_only_while_something_waits_for_it() -> None:
     document = replace(WELL, fencing=(FenceStatus("f", "n2", "failed"),))
     assert [(f.code, f.severity, f.node) for f in found(document)] == [("fence-failed", WARNING, "n2")]
