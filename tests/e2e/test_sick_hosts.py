@@ -122,8 +122,9 @@ def test_a_restarted_kubelet_that_is_not_ready_at_first(live: LiveCluster) -> No
 
 
 def test_kubelets_that_all_lose_the_api_server(live: LiveCluster) -> None:
-    """As when their load balancer fails. Nothing could start elsewhere, so what runs is left alone."""
-    identity, fences = live.identity(), len(live.fences())
+    """As when their load balancer fails. Nothing could start elsewhere, so what runs is left alone, also
+    when its hamgrd dies."""
+    host, identity, fences = live.host(), live.identity(), len(live.fences())
     files = {node: live.sandbox.layout.node_kubeconfig(node) for node in live.sandbox.node_names}
     before = {node: file.read_text() for node, file in files.items()}
 
@@ -136,7 +137,12 @@ def test_kubelets_that_all_lose_the_api_server(live: LiveCluster) -> None:
         restart_with({node: re.sub(r"(https://[\d.]+):\d+", r"\1:1", text) for node, text in before.items()})
         live.wait(lambda: [f for f in live.status().findings if (f.code, f.severity) == ("kubelet-silent", CRITICAL)])
         live.wait(lambda: not is_ready(live.active_pod()))
-        assert stays(lambda: len(live.fences()) == fences, 100)
+        assert stays(lambda: len(live.fences()) == fences, 30)
+        live.sandbox.kill_hamgrd(host, stay_down=True)
+        live.wait(lambda: not live.node(host).hamgrd)
+        assert stays(lambda: len(live.fences()) == fences, 70)
+        live.sandbox.host(host).start_service(plane.HAMGRD)  # first: without it, its kubelet's port is all that answers
+        live.wait(lambda: live.node(host).hamgrd)
     finally:
         restart_with(before)
     live.await_whole()

@@ -53,7 +53,8 @@ class NodeView:
     ready: Kubernetes' Ready condition; None when there is no such Node object.
     deleted: there is no such object, though we see the Nodes.
     unknown: that condition is `Unknown`: the node controller's word, not the kubelet's.
-    recovering: it is `False` since a moment ago, for a reason that passes by itself.
+    excused: it is `False` since a moment ago, for a reason that passes by itself; or `Unknown`, and no member's kubelet
+        gets through to the API server.
     lease_age_s: seconds since the node's Lease was last *seen to change*, by our monotonic clock; None without one.
     answers: the kubelet's own port has answered us just now. silent_s: for how long each dial of that port has met
         silence; None when it has not, or was not dialed, which is done only once the Lease is late.
@@ -70,7 +71,7 @@ class NodeView:
     ready: bool | None = None
     deleted: bool = False
     unknown: bool = False
-    recovering: bool = False
+    excused: bool = False
     lease_age_s: float | None = None
     answers: bool = False
     silent_s: float | None = None
@@ -145,7 +146,7 @@ def _silent(view: NodeView, limits: Limits) -> bool:
     """
     age_s = None if view.lease_age_s is None else min(view.lease_age_s, limits.seen_for_s)
     too_soon = view.unknown and age_s is not None and age_s < limits.lease_age_s
-    return not _alive(replace(view, lease_age_s=age_s, ready=too_soon or view.recovering or view.ready), limits)
+    return not _alive(replace(view, lease_age_s=age_s, ready=too_soon or view.excused or view.ready), limits)
 
 
 def _only_our_view(view: NodeView) -> bool:

@@ -140,20 +140,24 @@ class NodeObservations:
             return f"its container runtime hangs: {said}"
         if kube_nodes.condition(obj, "Ready").get("status") != "Unknown" or not self._is_unheard(node):
             return ""
-        if self.no_kubelet_is_heard():
+        return "" if self._were_all_unheard() else "Kubernetes has not heard of it for most of a minute"
+
+    def _were_all_unheard(self) -> bool:
+        """Now, or a moment ago: they come back one after the other. So they go: when the first is given up the others
+        may have missed one renewal only."""
+        if self.no_kubelet_is_heard(_LATE_S):
             self._none_heard_at = self._clock()
-        is_its_own = self._clock() - self._none_heard_at > _SILENT_S  # they come back one after the other
-        return "Kubernetes has not heard of it for most of a minute" if is_its_own else ""
+        return self._clock() - self._none_heard_at <= _SILENT_S
 
-    def _is_unheard(self, node: str) -> bool:
+    def _is_unheard(self, node: str, for_s: float = _SILENT_S) -> bool:
         age_s = None if self._leases is None else self._leases.age_s(node)
-        return age_s is not None and min(age_s, self.seen_for_s()) > _SILENT_S
+        return age_s is not None and min(age_s, self.seen_for_s()) > for_s
 
-    def no_kubelet_is_heard(self) -> bool:
+    def no_kubelet_is_heard(self, for_s: float = _SILENT_S) -> bool:
         """Whether the kubelets of all members have ceased to renew their Leases, as when their load balancer or their
         certificates fail. That is held against none of them: nothing could be started elsewhere. From any thread."""
         members = tuple(self.members)
-        return len(members) > 1 and all(map(self._is_unheard, members))
+        return len(members) > 1 and all(self._is_unheard(node, for_s) for node in members)
 
     def _is_recovering(self, node: str, obj: Mapping[str, Any]) -> bool:
         if not kube_nodes.may_recover(obj):
@@ -257,6 +261,7 @@ class NodeObservations:
             else:
                 self._kubelets.get_to_know(obj)
         unreachable = obj is None or (contact is not None and contact.silent_for_s is not None)
+        unknown = obj is not None and kube_nodes.condition(obj, "Ready").get("status") == "Unknown"
         return NodeView(
             member=member is not None and not member.leaving,
             silent=suspect and self._notice is not None and self._notice.lost(node, others, kubelet_silent=unreachable),
@@ -270,8 +275,8 @@ class NodeObservations:
             cleared=cleared,
             ready=None if obj is None else bool(kube_nodes.ready(obj)),
             deleted=obj is None and self._cache is not None and self._cache.seen_for_s(NODE) > 0,
-            unknown=obj is not None and kube_nodes.condition(obj, "Ready").get("status") == "Unknown",
-            recovering=obj is not None and self._is_recovering(node, obj),
+            unknown=unknown,
+            excused=self._were_all_unheard() if unknown else obj is not None and self._is_recovering(node, obj),
             lease_age_s=lease_age_s,
             answers=contact is not None and contact.answers,
             silent_s=None if contact is None else contact.silent_for_s,

@@ -260,3 +260,16 @@ def test_kubelets_that_all_lose_the_api_server_are_not_blamed_until_the_others_h
     assert (world.seen.no_kubelet_is_heard(), world.without_kubelet()) == (False, [])
     world.after(12, "n2", "n3")
     assert world.without_kubelet() == ["n1"]
+
+
+def test_nor_is_the_first_of_them_that_an_impatient_kubernetes_gives_up_also_without_its_hamgrd() -> None:
+    world = Kubernetes()
+    world.after(10, "n2", "n3")
+    world.after(11.5)
+    world.ready["n1"]["status"] = "Unknown"
+    assert world.without_kubelet() == []
+    world.after(30)
+    view = replace(world.seen.of("n1"), member=False)
+    assert judge(MembershipState.MEMBER, replace(view, answers=True), Limits()) is MembershipState.KUBELET
+    assert judge(MembershipState.KUBELET, replace(view, answers=True), Limits()) is MembershipState.KUBELET
+    assert judge(MembershipState.KUBELET, view, Limits()) is MembershipState.LOST
