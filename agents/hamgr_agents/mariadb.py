@@ -37,17 +37,9 @@ _SHORTEST_S = 0.1
 _TURN_S = 1.0  # for which another action on the same server is waited for
 _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 
-# Server error codes that a living server gives (mysqld_error.h): the account or its rights are wrong.
-_ALIVE = {
-    1044: "does not let the monitoring account use the database",
-    1045: "refuses the monitoring account's password",
-    1129: "blocks this host after connection errors (FLUSH HOSTS)",
-    1130: "does not accept connections from this host",
-    1142: "does not let the monitoring account use the probe table",
-    1203: "has no connection left for the monitoring account",
-    1226: "has no query left for the monitoring account",
-    1698: "refuses the monitoring account",
-}
+# What a server says (mysqld_error.h) that a restart may cure: out of memory or threads, not ready, ending, or the
+# connection breaks. Whatever else it says is about the account, its rights or its limits.
+_AILING = (5, 1037, 1038, 1041, 1047, 1053, 1135, *range(1152, 1162), 1927)
 
 SQL_PARAMETERS = (
     Parameter("user", "Account that monitors", default="root", reloadable=True),
@@ -139,14 +131,9 @@ class MariaDbAgent(PodAgent):
         import pymysql  # 50 ms of import, and only here
 
         where = f"MariaDB in pod {name_of(pod)}"
-        password, unread = "", ""
-        try:
-            password = self.password(ctx, pod)
-        except Unavailable as error:
-            return Answer(remark=f"{where} is not asked in SQL: {_sentence(error)}")
-        except (KubeError, KeyError, ValueError) as error:  # its silence is heard without a password, too
-            unread = f"{where} cannot be asked in SQL: {_sentence(error)}"
-        login = self.login(ctx, pod, password)
+        login, unread = self._some_login(ctx, pod)
+        if isinstance(unread, Unavailable):
+            return Answer(remark=f"{where} is not asked in SQL: {_sentence(unread)}")
         try:
             with Session(login) as session:
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
@@ -156,8 +143,8 @@ class MariaDbAgent(PodAgent):
             if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
                 told = "has no connection left (max_connections): it takes no new clients, and its disk is not watched"
                 return Answer(degraded=f"{where} {told}", heard=True)
-            if code in _ALIVE:
-                why = unread or f"{where} {_ALIVE[code]}: {said}"
+            if not (is_silence(error) or code in _AILING or _BROKEN.search(said)):
+                why = f"hamgr cannot ask {where}: {_sentence(unread) if unread else said}"
                 return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
             return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))
         return replace(self._write(ctx, login, where) if writes else _WELL, attributes=attributes)
@@ -188,11 +175,7 @@ class MariaDbAgent(PodAgent):
         import pymysql
 
         try:
-            password = self.password(ctx, pod)
-        except (KubeError, KeyError, ValueError):
-            password = ""  # a server that refuses it is not silent
-        try:
-            with Session(self.login(ctx, pod, password)) as session:
+            with Session(self._some_login(ctx, pod)[0]) as session:
                 return bool(session.one(f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED})"))
         except (pymysql.MySQLError, OSError) as error:
             return is_silence(error)
@@ -219,15 +202,16 @@ class MariaDbAgent(PodAgent):
             return Answer(trouble=f"{where} does not answer: {error}")
         return _WELL
 
-    def login(self, ctx: ActionContext, pod: Obj, password: str) -> Login:
-        """How the server in a pod is asked."""
-        return Login(
-            host=address_of(pod),
-            port=port_of(ctx),
-            user=ctx.text("user"),
-            password=password,
-            bound_s=max(min(ctx.seconds("sql_timeout"), ctx.left_s()), 0.1),
-        )
+    def login(self, ctx: ActionContext, pod: Obj) -> Login:
+        """How the server in a pod is asked. Raises as `secret_value`."""
+        return replace(_without_password(ctx, pod), password=self.password(ctx, pod))
+
+    def _some_login(self, ctx: ActionContext, pod: Obj) -> tuple[Login, Exception | None]:
+        """Where a Secret cannot be read, one without a password, and why: a server that refuses it is not silent."""
+        try:
+            return self.login(ctx, pod), None
+        except (KubeError, KeyError, ValueError) as error:
+            return _without_password(ctx, pod), error
 
     def password(self, ctx: ActionContext, pod: Obj) -> str:
         """The monitoring account's, empty when nothing names one. Raises as `secret_value`."""
@@ -249,6 +233,11 @@ class MariaDbAgent(PodAgent):
 def port_of(ctx: ActionContext) -> int:
     """At which the server takes connections."""
     return ctx.integer("sql_port") or ctx.integer("port") or _DEFAULT_PORT
+
+
+def _without_password(ctx: ActionContext, pod: Obj) -> Login:
+    bound_s = max(min(ctx.seconds("sql_timeout"), ctx.left_s()), _SHORTEST_S)
+    return Login(address_of(pod), port_of(ctx), ctx.text("user"), bound_s=bound_s)
 
 
 def _hung(login: Login, where: str, told: str, *, overdue: bool = True) -> Answer:

@@ -25,7 +25,9 @@ from hamgr.executor.sets import (
     SEED,
     STATE,
     STOPPED,
+    UNPROBED,
     UNSAFE,
+    UNTENDED,
     UNWATCHED,
     WITNESS,
     WRITES,
@@ -74,9 +76,10 @@ from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entr
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import look, still_receives
-from hamgr_agents.sql import Login, Session, end_late_session, writing
+from hamgr_agents.sql import Login, Session, end_late_session, is_refused_login, writing
 
 _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
+_STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
@@ -355,6 +358,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
             return replace(result, rc=result.rc.promoted) if _role(ctx) == PROMOTED else result
         tended = self._tended(ctx, replace(result, rc=Ocf.OK))
+        if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
+            # No row is written to a replica, and of a master that nobody tends more than that is said.
+            tended = replace(tended, attributes={**tended.attributes, f"{UNPROBED}{ctx.instance}": None})
         if result.rc is Ocf.OK:
             return tended
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
@@ -466,7 +472,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             raise
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
-            waits = _writes(ctx, f"nobody can see to it: {said(error)}" if promoted else "")
+            stuck = "no replica acknowledges" if seen is not None and seen.waits_s > _STUCK_S else ""
+            waits = _writes(ctx, stuck, untended=said(error)) if promoted else _writes(ctx, "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
             attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
@@ -565,6 +572,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Promoted, or not: then the reason names who is, or what is awaited."""
         import pymysql
 
+        if why := self._unread_secret(ctx):
+            return waiting(f"{ctx.instance} is not promoted: {why}")
         accepted_by = ctx.meta.get("order_accept_loss", "")
         with self._guard:
             patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
@@ -584,6 +593,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except NotYet as error:
             return waiting(f"{ctx.instance} is not promoted: {error}")
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
+            if is_refused_login(error):  # no restart would let us in
+                return waiting(f"{ctx.instance} is not promoted: hamgr cannot log in: {said(error)}")
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
         return ActionResult(Ocf.OK, done.reason, attributes=_attributes(ctx, _MASTER, "", "yes"), heard=True)
 
@@ -599,6 +610,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         ordered_s = float(ctx.meta.get("order_switchover") or 0)
         handover_s = (ordered_s or ctx.seconds("switchover_timeout")) if followers else None
         stops = ctx.instance in ctx.meta.get("CRM_meta_notify_stop_resource", "").split()
+
+        def locked_out(why: str) -> ActionResult:
+            told = f"{ctx.instance} is not demoted: {why}"
+            return ActionResult(Ocf.OK, told) if stops and not followers else waiting(told)
+
+        if why := self._unread_secret(ctx):
+            return locked_out(why)
         try:
             group = self._group(ctx)
             if not stops and "order_accept_loss" not in ctx.meta and group.record().master == group.me:
@@ -610,10 +628,24 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 return ActionResult(Ocf.OK, str(error))
             return waiting(str(error))
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
+            if is_refused_login(error):
+                return locked_out(f"hamgr cannot log in: {said(error)}")
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be demoted: {said(error)}")
         return ActionResult(Ocf.OK, heard=True)
 
     # -- what the sequences work on ------------------------------------------------------------------------------
+
+    def _unread_secret(self, ctx: ActionContext) -> str:
+        """Why nobody can log in at the instance: no fault of its server's. Empty: all its Secrets are there."""
+        try:
+            self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
+            for pod in self._running(ctx, ctx.number or 0):
+                self.login(ctx, pod)
+        except Unavailable:  # the action is tried again
+            raise
+        except (KubeError, KeyError, ValueError) as error:
+            return said(error)
+        return ""
 
     def _group(self, ctx: ActionContext) -> Group:
         """Raises KubeError, KeyError and ValueError for a password that cannot be read."""
@@ -646,7 +678,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Raises Away."""
         for pod in self._running(ctx, number):
             try:
-                return self.login(ctx, pod, self.password(ctx, pod))
+                return self.login(ctx, pod)
             except (KubeError, KeyError, ValueError) as error:
                 raise Away(f"{name} cannot be asked: {said(error)}") from error
         raise NoPod(f"{name} has no pod with an address")
@@ -669,11 +701,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if address_of(pod) and not has_ended(pod) and not is_terminating(pod):
                 yield pod
 
-    def login(self, ctx: ActionContext, pod: Obj, password: str) -> Login:
+    def login(self, ctx: ActionContext, pod: Obj) -> Login:
         """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
         secret = certificates_of(pod)
         ca = self.secret_value(ctx, secret, "ca.crt") if secret else ""
-        return replace(super().login(ctx, pod, password), ca=ca)
+        return replace(super().login(ctx, pod), ca=ca)
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """As it was in the last seconds: a set asks each second."""
@@ -763,8 +795,8 @@ def _state(ctx: ActionContext, told: str) -> dict[str, str | None]:
     return {f"{STATE}{ctx.instance}": told or None}
 
 
-def _writes(ctx: ActionContext, why: str) -> dict[str, str | None]:
-    return {f"{WRITES}{ctx.instance}": why or None}
+def _writes(ctx: ActionContext, why: str, untended: str = "") -> dict[str, str | None]:
+    return {f"{WRITES}{ctx.instance}": why or None, f"{UNTENDED}{ctx.instance}": untended or None}
 
 
 def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], result: ActionResult) -> ActionResult:

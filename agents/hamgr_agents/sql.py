@@ -15,6 +15,8 @@ from hamgr.tracing import TRACING
 _SESSION = "hamgr"  # the lock that a session of ours holds while it may write
 _NO_SUCH_THREAD = 1094
 _OWN_CODES = (0, *range(2000, 3000))
+# The password is wrong or has expired, the host or the account is blocked or locked, it needs a plugin or TLS.
+_REFUSED_LOGINS = (1045, 1129, 1130, 1251, 1524, 1698, 1820, 1862, 2059, 3159, 4150, 4151)
 
 STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for someone to free space')"
 """How many sessions of a server wait for space on its disk. It looks for some once a minute."""
@@ -42,8 +44,17 @@ class Login:
 
 def is_silence(error: Exception) -> bool:
     """Whether no answer came: what the client itself makes up (errmsg.h) is none, every other code is the server's."""
-    code = error.args[0] if error.args and isinstance(error.args[0], int) else 0
-    return isinstance(error, OSError) or code in _OWN_CODES
+    return not is_refused_login(error) and (isinstance(error, OSError) or _code(error) in _OWN_CODES)
+
+
+def is_refused_login(error: Exception) -> bool:
+    """Whether a server is there, and we do not get in: it refuses the account, or we refuse its certificate."""
+    is_untrusted = isinstance(getattr(error, "original_exception", None), ssl.SSLCertVerificationError)
+    return is_untrusted or (not isinstance(error, OSError) and _code(error) in _REFUSED_LOGINS)
+
+
+def _code(error: Exception) -> int:
+    return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
 _WITHOUT_TLS: set[tuple[str, int]] = set()  # servers that have said that they have none

@@ -27,6 +27,7 @@ __all__ = [
     "UNPROBED",
     "UNPROMOTED",
     "UNSAFE",
+    "UNTENDED",
     "UNWATCHED",
     "WITNESS",
     "WRITES",
@@ -56,7 +57,9 @@ UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
 UNPROBED = "unprobed-"
 """Prefix of an attribute of any instance that says why its monitor would not notice a disk that hangs: a warning."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED)
+UNTENDED = "untended-"
+"""Prefix of an attribute of a promoted instance that says why its agent cannot look after it: critical."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNTENDED)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -316,6 +316,21 @@ def _tls_on(stage: SetCluster) -> None:
     stage.wait(lambda: _requires_tls(stage), 30, "the replicas' account to require TLS")
 
 
+def _locked_out(stage: SetCluster, name: str, *, crash: bool) -> None:
+    """A Secret is deleted, and comes back after a while. crash: the master's host does meanwhile."""
+    secrets, began = f"/api/v1/namespaces/{NAMESPACE}/secrets", len(stage.events())
+    secret, node = stage.request("get", f"{secrets}/{name}"), _host(stage.instance(master=True))
+    stage.request("delete", f"{secrets}/{name}")
+    stage.wait(lambda: "untended" in [each.code for each in stage.status().findings], 30, "a finding")
+    if crash:
+        stage.sandbox.crash(node)
+        stage.wait(lambda: any(each.code == "refused" for each in stage.events()[began:]), 30, "a promotion to wait")
+        stage.later(10, lambda: stage.sandbox.start(node))
+    time.sleep(5)
+    stage.request("post", secrets, {"metadata": {"name": name}, "data": secret["data"]})
+    assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]
+
+
 def _tls_off(stage: SetCluster) -> None:
     assert _requires_tls(stage), "this incident follows the one that switches TLS on"
     _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
@@ -362,7 +377,9 @@ PAIR = (
     Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),
     Incident("master frozen, replaced, thawed", _frozen, _PROMOTED, stays=False, cuts_off=True),
     Incident("TLS switched on", _tls_on, stays=False),
+    Incident("the certificates' Secret is away", lambda stage: _locked_out(stage, "tls", crash=False), stays=True),
     Incident("TLS switched off", _tls_off, stays=False),
+    Incident("a crash while root's Secret is away", lambda stage: _locked_out(stage, "mariadb", crash=True)),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),

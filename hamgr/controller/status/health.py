@@ -24,7 +24,7 @@ from hamgr.api.status import (
 from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
-from hamgr.executor.sets import READS, UNPROBED, UNSAFE, WRITES
+from hamgr.executor.sets import READS, UNPROBED, UNSAFE, UNTENDED, WRITES
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -211,6 +211,12 @@ def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                 if why := node.attributes.get(f"{WRITES}{leaf.id}", ""):
                     text = f"writes to {leaf.id} on {node.name} wait: {why}"
                     yield Lasting(Finding("writes-wait", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
+                if why := node.attributes.get(f"{UNTENDED}{leaf.id}", ""):
+                    text = (
+                        f"hamgr cannot look after {leaf.id} on {node.name}: {why}. Until it can, count on no failover, "
+                        "and writes wait when the replicas are lost"
+                    )
+                    yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 continue
             why = node.attributes.get(f"{READS}{leaf.id}", "yes")
             if why != "yes":

@@ -324,11 +324,33 @@ def test_a_refusal_is_an_answer(
         now[0] += 20
         result = agent.perform("monitor", ctx)
         assert result.rc is Ocf.OK
-        assert "refuses the monitoring account's password" in result.reason
+        assert "Access denied for user 'root'" in result.reason
         assert str(result.attributes["unprobed-db"]).startswith(result.reason)
         assert result.heard
     world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"pw": base64.b64encode(b"secret").decode()}})
     assert agent.perform("monitor", ctx).attributes["unprobed-db"] is None
+
+
+@pytest.mark.parametrize(
+    "statements",
+    [
+        ("ALTER USER looker ACCOUNT LOCK",),
+        ("ALTER USER looker PASSWORD EXPIRE",),
+        ("ALTER USER looker IDENTIFIED BY 'another'", "SET GLOBAL max_password_errors = 1"),
+    ],
+    ids=["locked", "expired", "blocked"],
+)
+def test_no_server_is_recovered_for_what_is_the_matter_with_the_account(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server, statements: tuple[str, ...]
+) -> None:
+    server.sql("CREATE USER looker IDENTIFIED BY 'secret'", "GRANT ALL ON *.* TO looker")
+    agent, ctx, now = monitored(context, params | {"user": "looker"})
+    server.sql(*statements)
+    for _ in range(4):
+        now[0] += 20
+        result = agent.perform("monitor", replace(ctx, interval_ms=10_000))
+        assert (result.rc, bool(result.attributes["unprobed-db"])) == (Ocf.OK, True)
+    assert agent.perform("start", context("db", "n1", timeout_s=5, **params, user="looker")).rc is Ocf.OK
 
 
 def test_a_server_whose_password_cannot_be_read_is_warned_of_and_its_silence_is_heard(

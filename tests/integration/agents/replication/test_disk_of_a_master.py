@@ -23,7 +23,7 @@ from hamgr_sandbox.disks import DiskStore
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, Peer
-from hamgr.kube.objects import SECRET
+from hamgr.kube.objects import POD, SECRET
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")]
 Databases = Callable[[int], list[Database]]
@@ -122,6 +122,36 @@ def test_a_full_disk_does_not_hang(
             assert agent.perform("monitor", ctx).rc in (Ocf.RUNNING_PROMOTED, Ocf.DEGRADED_PROMOTED)
         writer.stop.set()
         made.databases[0].kill()
+
+
+@pytest.mark.parametrize("how", ["wrong password", "no password", "no replica's password", "no certificates"])
+def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
+    made: ReplicatedSet,
+    world: ScriptedCluster,
+    monitored: tuple[ReplicatedMariaDbAgent, ActionContext],
+    monkeypatch: pytest.MonkeyPatch,
+    how: str,
+) -> None:
+    """Without its certificates' Secret all monitors and stops of a set failed, and all its nodes were fenced."""
+    agent, ctx = monitored
+    pod = world.kube.get(POD.path("db-n1", "default"))
+    monkeypatch.setattr(agent, "_running", lambda _ctx, _number: iter([pod]))  # the pod has no number
+    monkeypatch.setattr(agent, "_disk", lambda _ctx, _number: "")  # nor a claim
+    if how == "wrong password":
+        world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"password": "eA=="}})
+    elif how == "no certificates":
+        monkeypatch.setattr("hamgr_agents.mariadb_replicated.certificates_of", lambda _pod: "gone")
+    else:
+        ctx = replace(ctx, params={**ctx.params, "secret" if how == "no password" else "replica_secret": "gone"})
+    ctx = replace(ctx, instance="db")
+    result = agent.perform("monitor", ctx)
+    told = {name for name in ("untended-db", "writes-db", "unprobed-db") if result.attributes[name]}
+    assert (result.rc, told) == (Ocf.RUNNING_PROMOTED, {"untended-db"})
+    assert agent.grace_s(ctx, pod) == 30
+    assert agent.perform("promote", ctx).waiting
+    assert agent.perform("demote", ctx).waiting
+    assert not made.look(0).read_only
+    assert agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"})).rc is Ocf.OK
 
 
 def test_nothing_is_written_to_a_replica(
