@@ -213,7 +213,8 @@ def _lead_slice(
     is_its = known["metadata"].get("ownerReferences") == [owner]  # not of an earlier Service of that name
     if not is_its or any(known.get(field) != value for field, value in wanted.items()):
         metadata = {"uid": uid_of(known), "resourceVersion": revision_of(known), "ownerReferences": [owner]}
-        kube.patch_merge(path, {"metadata": metadata, **wanted})
+        with suppress(*(() if wanted["endpoints"] else (NotFound,))):  # one that is gone leads nobody anywhere
+            kube.patch_merge(path, {"metadata": metadata, **wanted})
 
 
 def _family(address: str) -> str:
