@@ -34,7 +34,7 @@ from hamgr.executor.sets import (
     Peer,
     promotion_score,
 )
-from hamgr.kube.errors import KubeError, NotFound, Unavailable
+from hamgr.kube.errors import Forbidden, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     LABEL_INSTANCE,
@@ -76,7 +76,7 @@ from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entr
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import look, still_receives
-from hamgr_agents.sql import Login, Session, end_late_session, is_refused_login, writing
+from hamgr_agents.sql import Login, Session, authorities, end_late_session, is_refused_login, writing
 
 _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
@@ -357,7 +357,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         result = super().monitor(ctx)
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
             return replace(result, rc=result.rc.promoted) if _role(ctx) == PROMOTED else result
-        tended = self._tended(ctx, replace(result, rc=Ocf.OK))
+        tended = self._tended(ctx, replace(result, rc=Ocf.OK), probes=not ctx.interval_ms)
         if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
             # No row is written to a replica, and of a master that nobody tends more than that is said.
             tended = replace(tended, attributes={**tended.attributes, f"{UNPROBED}{ctx.instance}": None})
@@ -427,7 +427,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         with self._guard:
             self._events[ctx.instance] = None
 
-    def _tended(self, ctx: ActionContext, result: ActionResult) -> ActionResult:
+    def _tended(self, ctx: ActionContext, result: ActionResult, *, probes: bool = False) -> ActionResult:
         """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""
         import pymysql
 
@@ -471,6 +471,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except Unavailable:  # nothing can be said then
             raise
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
+            if probes and seen is None and _is_master_on_record(ctx):
+                # After a refresh nothing else says so, and its clients would be cut off.
+                promoted, result = True, replace(result, attributes=promotion_score(ctx.instance, _MASTER))
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
             stuck = "no replica acknowledges" if seen is not None and seen.waits_s > _STUCK_S else ""
             waits = _writes(ctx, stuck, untended=said(error)) if promoted else _writes(ctx, "")
@@ -533,7 +536,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if not secret:
             return plain
         ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
-        return replace(plain, ca=ca, identity="\n".join(identity))
+        return replace(plain, ca=authorities(ca), identity="\n".join(identity))
 
     def _is_time_for_certificates(self, ctx: ActionContext) -> bool:
         """Whether the server is to read its certificates again: long before they expire others are in their Secret."""
@@ -572,8 +575,6 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Promoted, or not: then the reason names who is, or what is awaited."""
         import pymysql
 
-        if why := self._unread_secret(ctx):
-            return waiting(f"{ctx.instance} is not promoted: {why}")
         accepted_by = ctx.meta.get("order_accept_loss", "")
         with self._guard:
             patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
@@ -592,9 +593,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return ActionResult(Ocf.ERR_GENERIC, str(error), attributes=scores, waiting=True)
         except NotYet as error:
             return waiting(f"{ctx.instance} is not promoted: {error}")
-        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
-            if is_refused_login(error):  # no restart would let us in
-                return waiting(f"{ctx.instance} is not promoted: hamgr cannot log in: {said(error)}")
+        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            if why := self._why_locked_out(ctx, error):
+                return waiting(f"{ctx.instance} is not promoted: {why}")
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
         return ActionResult(Ocf.OK, done.reason, attributes=_attributes(ctx, _MASTER, "", "yes"), heard=True)
 
@@ -610,13 +611,6 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         ordered_s = float(ctx.meta.get("order_switchover") or 0)
         handover_s = (ordered_s or ctx.seconds("switchover_timeout")) if followers else None
         stops = ctx.instance in ctx.meta.get("CRM_meta_notify_stop_resource", "").split()
-
-        def locked_out(why: str) -> ActionResult:
-            told = f"{ctx.instance} is not demoted: {why}"
-            return ActionResult(Ocf.OK, told) if stops and not followers else waiting(told)
-
-        if why := self._unread_secret(ctx):
-            return locked_out(why)
         try:
             group = self._group(ctx)
             if not stops and "order_accept_loss" not in ctx.meta and group.record().master == group.me:
@@ -627,16 +621,20 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
                 return ActionResult(Ocf.OK, str(error))
             return waiting(str(error))
-        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError) as error:
-            if is_refused_login(error):
-                return locked_out(f"hamgr cannot log in: {said(error)}")
+        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            if why := self._why_locked_out(ctx, error):
+                # One that is about to be stopped may have failed; nobody is promoted before it runs no more.
+                told = f"{ctx.instance} is not demoted: {why}"
+                return ActionResult(Ocf.OK, told) if stops else waiting(told)
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be demoted: {said(error)}")
         return ActionResult(Ocf.OK, heard=True)
 
     # -- what the sequences work on ------------------------------------------------------------------------------
 
-    def _unread_secret(self, ctx: ActionContext) -> str:
-        """Why nobody can log in at the instance: no fault of its server's. Empty: all its Secrets are there."""
+    def _why_locked_out(self, ctx: ActionContext, met: Exception) -> str:
+        """After an error: why hamgr cannot log in at the instance, which no restart would change; empty: it can."""
+        if is_refused_login(met):
+            return f"hamgr cannot log in: {said(met)}"
         try:
             self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
             for pod in self._running(ctx, ctx.number or 0):
@@ -704,7 +702,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def login(self, ctx: ActionContext, pod: Obj) -> Login:
         """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
         secret = certificates_of(pod)
-        ca = self.secret_value(ctx, secret, "ca.crt") if secret else ""
+        ca = authorities(self.secret_value(ctx, secret, "ca.crt")) if secret else ""
         return replace(super().login(ctx, pod), ca=ca)
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
@@ -730,6 +728,13 @@ def _has_lost_all_disks(ctx: ActionContext, record: SetRecord) -> bool:
     if not known or among(via.cache.list(PV)):
         return False
     return not among(via.kube.list(PV.collection()).items)  # once more, and not by what a watch has told so far
+
+
+def _is_master_on_record(ctx: ActionContext) -> bool:
+    try:
+        return from_json(ctx.record.read()).master == (ctx.number or 0)
+    except ValueError:
+        return False
 
 
 def _has_had(value: Mapping[str, Any], number: int, disk: str) -> bool:

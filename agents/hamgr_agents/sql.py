@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
+import re
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -14,9 +16,10 @@ from hamgr.tracing import TRACING
 
 _SESSION = "hamgr"  # the lock that a session of ours holds while it may write
 _NO_SUCH_THREAD = 1094
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 _OWN_CODES = (0, *range(2000, 3000))
-# The password is wrong or has expired, the host or the account is blocked or locked, it needs a plugin or TLS.
-_REFUSED_LOGINS = (1045, 1129, 1130, 1251, 1524, 1698, 1820, 1862, 2059, 3159, 4150, 4151)
+# The password is wrong or has expired, host or account are blocked, locked or at a limit, or need a plugin or TLS.
+_REFUSED_LOGINS = (1045, 1129, 1130, 1203, 1226, 1251, 1524, 1698, 1820, 1862, 2059, 3159, 4150, 4151)
 
 STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for someone to free space')"
 """How many sessions of a server wait for space on its disk. It looks for some once a minute."""
@@ -88,13 +91,24 @@ def _open(login: Login, **tls: Any) -> Any:
         host=login.host,
         port=login.port,
         user=login.user,
-        password=login.password,
+        password=login.password.encode(),  # as the server got it from its environment; pymysql would make Latin-1 of it
         connect_timeout=max(round(login.bound_s), 1),
         read_timeout=login.bound_s,
         write_timeout=login.bound_s,
         autocommit=True,
         **tls,
     )
+
+
+@functools.lru_cache(maxsize=64)
+def authorities(text: str) -> str:
+    """The certificates in a ca.crt, without what is written around them. Raises ValueError where there is none."""
+    found = "\n".join(_CERTIFICATE.findall(text))
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=found)
+    except (ssl.SSLError, ValueError, TypeError) as error:
+        raise ValueError("its ca.crt is not a certificate in PEM") from error
+    return found
 
 
 def tls_context(ca: str) -> ssl.SSLContext:

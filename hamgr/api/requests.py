@@ -443,7 +443,10 @@ class Reseed(Request[Done]):
 
 @dataclass(frozen=True, slots=True)
 class Standby(Request[Done]):
-    """Moves everything off a node, or lets it take part again. anyway: though a foreign pod would keep a disk there."""
+    """Moves everything off a node, or lets it take part again.
+
+    anyway: though a foreign pod would keep a disk there, or hamgr cannot look after the master that is there.
+    """
 
     kind = "standby"
     answer = Done

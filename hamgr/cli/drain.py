@@ -97,7 +97,11 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
 @click.command()
 @click.argument("node", shell_complete=NODE)
 @click.option("-y", "--yes", is_flag=True, help="Do not ask, though something has no other place.")
-@click.option("--anyway", is_flag=True, help="Also when somebody else's pod would keep a disk there.")
+@click.option(
+    "--anyway",
+    is_flag=True,
+    help="Also when somebody else's pod would keep a disk there, or hamgr cannot look after its master.",
+)
 @click.option(
     "--wait",
     "--timeout",

@@ -326,6 +326,10 @@ def _locked_out(stage: SetCluster, name: str, *, crash: bool) -> None:
         stage.sandbox.crash(node)
         stage.wait(lambda: any(each.code == "refused" for each in stage.events()[began:]), 30, "a promotion to wait")
         stage.later(10, lambda: stage.sandbox.start(node))
+    else:
+        with pytest.raises(Exception, match="cannot look after"):
+            stage.order("standby", node)
+        stage.order("refresh", "mariadb-set")
     time.sleep(5)
     stage.request("post", secrets, {"metadata": {"name": name}, "data": secret["data"]})
     assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]

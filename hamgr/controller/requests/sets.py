@@ -15,7 +15,7 @@ from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.overrides import Order, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, UNTENDED, Peer, is_in_step
 
 
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
@@ -142,3 +142,13 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
         parts.cluster_state.set_state(history.outdated(parts.cluster_state.state(peer.node), peer.instance))
     parts.transitions.reschedule(f"{by} asked for a restart")
     return api.Done()
+
+
+def refuse_while_untended(parts: Parts, node: str) -> None:
+    """Raises Refusal where a master is on the node that its agent cannot look after: it would be stopped, and perhaps
+    nobody promoted."""
+    for name, why in parts.cluster_state.state(node).attributes.items():
+        if name.startswith(UNTENDED):
+            text = f"hamgr cannot look after {name.removeprefix(UNTENDED)} on {node}, nor hand its role over: {why}"
+            advice = "Nothing was changed: mend that first; `--anyway` stops it all the same"
+            raise Refusal(f"{text}. {advice}", Exit.UNAVAILABLE)

@@ -353,6 +353,18 @@ def test_no_server_is_recovered_for_what_is_the_matter_with_the_account(
     assert agent.perform("start", context("db", "n1", timeout_s=5, **params, user="looker")).rc is Ocf.OK
 
 
+def test_a_password_may_have_any_character(
+    world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
+) -> None:
+    """Monitors and stops failed for a euro sign, and one node after the other was fenced."""
+    server.sql("CREATE USER looker IDENTIFIED BY 'ä€'", "GRANT ALL ON *.* TO looker")
+    world.kube.patch_merge(
+        SECRET.path("db-root", "default"), {"data": {"pw": base64.b64encode("ä€".encode()).decode()}}
+    )
+    agent, ctx, _ = monitored(context, params | {"user": "looker"})
+    assert agent.perform("stop", replace(ctx, clock=time.monotonic, deadline=time.monotonic() + 20)).rc is Ocf.OK
+
+
 def test_a_server_whose_password_cannot_be_read_is_warned_of_and_its_silence_is_heard(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:

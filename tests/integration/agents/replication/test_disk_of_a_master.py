@@ -151,7 +151,9 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     assert agent.perform("promote", ctx).waiting
     assert agent.perform("demote", ctx).waiting
     assert not made.look(0).read_only
-    assert agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"})).rc is Ocf.OK
+    recovered = {"CRM_meta_notify_stop_resource": "db", "CRM_meta_notify_promote_resource": "db:1"}
+    assert agent.perform("demote", replace(ctx, meta=recovered)).rc is Ocf.OK, "or a failed one would stay for ever"
+    assert agent.perform("monitor", replace(ctx, interval_ms=0, peers=())).rc is Ocf.RUNNING_PROMOTED, "a refresh"
 
 
 def test_nothing_is_written_to_a_replica(

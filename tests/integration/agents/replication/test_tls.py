@@ -17,7 +17,7 @@ from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.instance_pod import certificate_arguments
 from hamgr_agents.replication.sidecar import ledger_entry
 from hamgr_agents.replication.steps import read_certificates
-from hamgr_agents.sql import Login, Session, is_refused_login, is_silence
+from hamgr_agents.sql import Login, Session, authorities, is_refused_login, is_silence
 from integration.agents.replication.test_prepare import donor, prepare, sidecar, written
 
 pytestmark = [
@@ -96,6 +96,14 @@ def test_a_server_that_another_authority_vouches_for_is_not_asked(databases: Dat
     with pytest.raises(pymysql.OperationalError, match="certificate verify failed") as refused:
         Session(replace(server.login(), ca=other))
     assert (is_refused_login(refused.value), is_silence(refused.value)) == (True, False)
+
+
+def test_an_authority_is_read_whatever_stands_around_it_and_refused_where_there_is_none(tmp_path: Path) -> None:
+    pem = (certificates(tmp_path / "tls") / "ca.crt").read_text()
+    assert authorities(f"# Zürich Root CA\n{pem}") == pem.strip()
+    for text in ("", "nothing", pem.replace("MII", "ü", 1)):
+        with pytest.raises(ValueError, match="not a certificate in PEM"):
+            authorities(text)
 
 
 def test_a_server_reads_its_certificates_again_before_they_expire(databases: Databases, tmp_path: Path) -> None:
