@@ -187,7 +187,7 @@ def test_no_set_begins_whose_binary_log_leaves_databases_out(databases: Database
 def with_a_foreign_replica(databases: Databases, *, acknowledges: bool) -> tuple[ReplicatedSet, Database]:
     """A pair, and a third server that follows its master, even by the set's own account."""
     made = started(databases, 3)
-    foreign = made.databases.pop()
+    *made.databases, foreign = made.databases  # another list: the fixture stops what is in its own
     made.shared.update(lambda _: made.record.disarmed(foreign.number).to_json())
     foreign.sql("STOP SLAVE", f"SET GLOBAL rpl_semi_sync_slave_enabled = {int(acknowledges)}", "START SLAVE")
     made.databases[0].sql("INSERT INTO app.t VALUES (-1, 0)")
