@@ -28,7 +28,7 @@ from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
-from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Lingers, Login, Session, is_silence, writing
+from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Lingers, Login, Session, code_of, is_silence, writing
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -276,8 +276,7 @@ def _judge_write(error: Exception, where: str) -> Answer:
 
 
 def _code_and_text(error: Exception) -> tuple[int, str]:
-    code = error.args[0] if error.args and isinstance(error.args[0], int) else 0
-    return code, str(error.args[-1]) if error.args else type(error).__name__
+    return code_of(error), str(error.args[-1]) if error.args else type(error).__name__
 
 
 def _write_row(session: Session) -> None:

@@ -47,16 +47,17 @@ class Login:
 
 def is_silence(error: Exception) -> bool:
     """Whether no answer came: what the client itself makes up (errmsg.h) is none, every other code is the server's."""
-    return not is_refused_login(error) and (isinstance(error, OSError) or _code(error) in _OWN_CODES)
+    return not is_refused_login(error) and (isinstance(error, OSError) or code_of(error) in _OWN_CODES)
 
 
 def is_refused_login(error: Exception) -> bool:
     """Whether a server is there, and we do not get in: it refuses the account, or we refuse its certificate."""
     is_untrusted = isinstance(getattr(error, "original_exception", None), ssl.SSLCertVerificationError)
-    return is_untrusted or (not isinstance(error, OSError) and _code(error) in _REFUSED_LOGINS)
+    return is_untrusted or (not isinstance(error, OSError) and code_of(error) in _REFUSED_LOGINS)
 
 
-def _code(error: Exception) -> int:
+def code_of(error: Exception) -> int:
+    """The number of an error, the server's or the client's own; 0: it has none."""
     return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
