@@ -88,10 +88,6 @@ _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
 _HOUR_S = 3600.0
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
-_FOREIGN = (
-    "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "
-    "SHOW SLAVE HOSTS, and have it connect anew with rpl_semi_sync_slave_enabled=0"
-)
 
 _SET_PARAMETERS = (
     Parameter(
@@ -822,7 +818,7 @@ def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], resu
 def _unsafe(ctx: ActionContext, result: ActionResult, state: State) -> dict[str, str | None]:
     """How a master may lose acknowledged writes: by the settings that `_set_back` has left, and by who acknowledges."""
     name = f"{UNSAFE}{ctx.instance}"
-    found = (result.attributes.get(name), _FOREIGN if state.foreign else None)
+    found = (result.attributes.get(name), state.foreign)
     return {name: "; ".join(filter(None, found)) or None}
 
 

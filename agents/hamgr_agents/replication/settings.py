@@ -48,6 +48,12 @@ def server_id(number: int) -> int:
     return number + 1
 
 
+def report_host(number: int) -> str:
+    """By which name an instance is in its master's SHOW SLAVE HOSTS. A server with a copy of its data may have its
+    account and its `server_id`, but not its arguments; and an address tells nothing behind a proxy."""
+    return f"hamgr-instance-{number}"
+
+
 def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
     """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
@@ -61,6 +67,7 @@ def server_settings(number: int = 0, data: str = "", log: str = "", threads: int
     """The same by their names."""
     return {
         "server-id": server_id(number),
+        "report-host": report_host(number),
         "read-only": 1,
         "skip-slave-start": 1,
         "event-scheduler": "OFF",

@@ -12,7 +12,7 @@ from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, n
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
-from hamgr_agents.replication.settings import server_id
+from hamgr_agents.replication.settings import report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
     acknowledge,
@@ -25,7 +25,7 @@ from hamgr_agents.replication.steps import (
     stop_receiving,
     unacknowledged,
 )
-from hamgr_agents.replication.view import Replication, Seen, has_foreign_replica, look, replication
+from hamgr_agents.replication.view import Replication, Seen, has_foreign_replica, look, replica_hosts, replication
 from hamgr_agents.sql import Admit, Login, Session, writing
 
 TURN_S = 1.0  # for which another action on the same server is waited for
@@ -40,6 +40,9 @@ _GONE = (
     *("truncated in the middle", "bogus data", "did not pass crc check", "max_allowed_packet", "reading log event"),
 )
 _FOREIGN = ("not in the master's binlog", "missing the GTID", "has diverged", "has probably diverged")
+_TURNS_S = 30.0
+"""For how long a foreign replica with an instance's server_id counts after it was seen: the two drop each other in
+turns, each of which lasts up to 10 s."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -51,7 +54,17 @@ class Since:
     _began: dict[str, float] = field(default_factory=dict)
     _ended: dict[str, float] = field(default_factory=dict)
     _asked: dict[str, float] = field(default_factory=dict)
+    _lately: dict[str, tuple[str, float]] = field(default_factory=dict)
     _guard: threading.Lock = field(default_factory=threading.Lock)
+
+    def lately(self, what: str, found: str, within_s: float) -> str:
+        """What is found now, or else was last within that time; empty: nothing."""
+        with self._guard:
+            now = time.monotonic()
+            self._lately = {key: (text, until) for key, (text, until) in self._lately.items() if until > now}
+            if found:
+                self._lately[what] = found, now + within_s
+            return self._lately.get(what, ("", now))[0]
 
     def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
         """Seconds since it began; 0 when it is not so, or only just. pause_s: what is so again within that time was so
@@ -77,8 +90,8 @@ class State:
     apart: its own transactions, which the master never had; empty: none. fit: it may be promoted by choice. writes: of
     the master, why they wait; empty: they do not. stranded: it has nothing of its own and cannot get on from the
     master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
-    alone: of the master, that nobody could take over from it at once. foreign: of the master, that a replica
-    acknowledges to it which is not of the set.
+    alone: of the master, that nobody could take over from it at once. foreign: of the master, which replica
+    may acknowledge to it that is not of the set, and what to do; empty: none.
     """
 
     told: str = ""
@@ -90,7 +103,7 @@ class State:
     stranded: bool = False
     masters: Writers = field(default_factory=Writers)
     alone: bool = False
-    foreign: bool = False
+    foreign: str = ""
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -102,7 +115,7 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
     Nobody waits for the servers that do not answer: a session that may write is open for a step alone. Raises what
     sessions raise. may_not_wait: by its settings; then it counts as alone, whatever the replicas have.
     """
-    foreign = False
+    foreign = ""
     for _ in range(_STEPS):
         record = group.record()
         if record.master != group.me:
@@ -111,10 +124,9 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             _note_master(group, record)
             continue
         with group.session(group.me) as session:
-            seen = look(session)
-            foreign = has_foreign_replica(session, {server_id(number) for number in (*group.names, *record.armed)})
+            seen, foreign = look(session), _foreign(group, record, session, since)
         replicas = _replicas(group, record, since)
-        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen), foreign)
+        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen), bool(foreign))
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
@@ -126,6 +138,26 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
     why = group.record().alone
     return State(why, alone=bool(why), foreign=foreign)
+
+
+def _foreign(group: Group, record: SetRecord, session: Session, since: Since) -> str:
+    """As `State.foreign`."""
+    numbers = {server_id(number): number for number in (*group.names, *record.armed)}
+    ours = {(its_id, report_host(number)) for its_id, number in numbers.items()}
+    doubles = [
+        f"the replica at {host} is not of the set and has the server_id of {group.name(numbers[its_id])}, so the two "
+        "drop each other and none of the set's would be promoted: give it a server_id above clone-max"
+        for its_id, host in replica_hosts(session)
+        if its_id in numbers and (its_id, host) not in ours
+    ]
+    if double := since.lately(f"a double at {group.names[group.me]}", min(doubles, default=""), _TURNS_S):
+        return double
+    if not has_foreign_replica(session, ours):
+        return ""
+    return (
+        "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "
+        "SHOW SLAVE HOSTS, and have it connect anew with rpl_semi_sync_slave_enabled=0"
+    )
 
 
 def _holds_up_a_copy(group: Group, seen: Seen) -> bool:

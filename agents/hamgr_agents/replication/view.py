@@ -117,14 +117,19 @@ def replication(session: Session) -> Replication | None:
     return _replication(rows[0]) if rows else None
 
 
-def has_foreign_replica(session: Session, server_ids: Collection[int]) -> bool:
-    """Whether a replica acknowledges to this server that has none of these ids.
+def replica_hosts(session: Session) -> list[tuple[int, str]]:
+    """Who replicates from this server: the `server_id` of each, and its `report_host` or else its address."""
+    return [(int(row[0]), _text(row[1])) for row in session.rows("SHOW SLAVE HOSTS")]
+
+
+def has_foreign_replica(session: Session, known: Collection[tuple[int, str]]) -> bool:
+    """Whether a replica acknowledges to this server that is none of these. known: as `replica_hosts`.
 
     The server tells how many acknowledge, and not who. Ours are counted before and after: one may come or go meanwhile.
     """
 
     def ours() -> int:
-        return sum(int(row[0]) in server_ids for row in session.rows("SHOW SLAVE HOSTS"))
+        return sum(each in known for each in replica_hosts(session))
 
     before = ours()
     acknowledging = int(session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'")[0][1])

@@ -208,6 +208,28 @@ def test_nobody_is_promoted_in_whose_place_a_foreign_replica_has_acknowledged(da
         made.promote(1)
 
 
+def test_a_foreign_replica_with_the_server_id_of_an_instance_is_not_taken_for_that_one(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made, foreign = with_a_foreign_replica(databases, acknowledges=False)
+    master, replica = made.databases
+    replica.sql("STOP SLAVE IO_THREAD")  # it is the other one's turn
+    foreign.sql("STOP SLAVE", "SET GLOBAL server_id = 2, GLOBAL rpl_semi_sync_slave_enabled = 1", "START SLAVE")
+    made.terms = replace(made.terms, degrade=False)
+    master.sql(*INSERTS)
+    assert not ROWS & replica.ids()
+    assert "has the server_id of db:1" in made.tend(0).foreign
+    assert made.record.alone
+
+    foreign.sql("STOP SLAVE")  # and now it is the instance's, which says nothing of the next
+    replica.sql("START SLAVE IO_THREAD")
+    wait_until(lambda: replica.ids() >= ROWS)
+    assert (bool(made.tend(0).foreign), bool(made.record.alone)) == (True, True)
+
+    monkeypatch.setattr(made, "since", tending.Since())  # long after
+    made.settle()
+
+
 def test_a_replica_of_the_set_that_was_told_not_to_acknowledge_does_again_and_hides_no_foreign_one(
     databases: Databases,
 ) -> None:
