@@ -145,7 +145,8 @@ class Outlook:
         again_s = by_the_clock_s if cib is self._judged_cib else _AGAIN_S
         if situation != self._judged or self._clock() - self._judged_at >= again_s:
             self._judged, self._judged_cib, self._judged_at = situation, cib, self._clock()
-            self._to_judge = list(self._cluster.nodes)
+            # First where something is warned of: whoever has just mended that looks at once.
+            self._to_judge = sorted(self._cluster.nodes, key=lambda node: not self._stranded.get(node))
             self._stranded = {node: found for node, found in self._stranded.items() if node in self._to_judge}
         if self._to_judge:
             node = self._to_judge.pop(0)

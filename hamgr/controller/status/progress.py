@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hamgr.api.status import ActionStatus
-from hamgr.controller.transition.graph import nearest
+from hamgr.controller.transition.graph import nearest, with_what_waits
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.scheduler.transition import GraphAction
 
@@ -37,14 +37,7 @@ def held_back(run: TransitionRun, task: str, resource: str, node: str) -> list[G
     """That action, if it is in flight, and all that cannot begin before its end."""
     flying = (run.actions[each] for each in run.graph.in_flight)
     found = [action.id for action in flying if (action.task, action.resource, action.node) == (task, resource, node)]
-    after: dict[int, list[int]] = {}
-    for first, then in run.transition.edges if found else ():
-        after.setdefault(first, []).append(then)
-    seen = set(found)
-    while found:
-        new = set(after.get(found.pop(), ())) - seen
-        seen |= new
-        found += new
+    seen = with_what_waits(run.transition.edges, found) if found else ()
     return [run.actions[each] for each in sorted(seen) if each in run.actions]
 
 
