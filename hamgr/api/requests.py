@@ -445,7 +445,7 @@ class Reseed(Request[Done]):
 class Standby(Request[Done]):
     """Moves everything off a node, or lets it take part again.
 
-    anyway: though a foreign pod would keep a disk there, or hamgr cannot look after the master that is there.
+    anyway: though a foreign pod would keep a disk there, or hamgr cannot look after the master of a set that is there.
     """
 
     kind = "standby"

@@ -380,6 +380,8 @@ class RequestHandlers:
     def _ban(self, order: api.Ban, by: str) -> api.Constrained:
         self._resource(order.resource)
         self._node(order.node)
+        if not (order.role or order.anyway) and sets.is_replicated(self._parts, order.resource):
+            sets.refuse_while_untended(self._parts, order.node, order.resource)
         return self._orders.ban(order, by)
 
     def _clear(self, order: api.Clear, by: str) -> api.Cleared:

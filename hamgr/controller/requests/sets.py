@@ -144,11 +144,18 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     return api.Done()
 
 
-def refuse_while_untended(parts: Parts, node: str) -> None:
-    """Raises Refusal where a master is on the node that its agent cannot look after: it would be stopped, and perhaps
-    nobody promoted."""
-    for name, why in parts.cluster_state.state(node).attributes.items():
-        if name.startswith(UNTENDED):
-            text = f"hamgr cannot look after {name.removeprefix(UNTENDED)} on {node}, nor hand its role over: {why}"
-            advice = "Nothing was changed: mend that first; `--anyway` stops it all the same"
-            raise Refusal(f"{text}. {advice}", Exit.UNAVAILABLE)
+def refuse_while_untended(parts: Parts, node: str, resource: str = "") -> None:
+    """Raises Refusal where an instance would be stopped on the node while the agent cannot look after its master: in a
+    master's place nobody might be promoted, and for a replica writes might wait.
+
+    resource: a replicated set; empty: any. A restart is not refused: it may be what lets hamgr in again.
+    """
+    for primitive in [_with_roles(parts, resource)[1]] if resource else parts.cluster.configured.unique:
+        peers = parts.peers.of(primitive)
+        for master in (peer for peer in peers if peer.role == PROMOTED and not peer.lost):
+            why = master.attributes.get(f"{UNTENDED}{master.instance}")
+            if why and any(peer.node == node for peer in peers):
+                risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
+                text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {why}"
+                advice = "Nothing was changed: mend that first; `--anyway` stops it all the same"
+                raise Refusal(f"{text}. {advice}", Exit.UNAVAILABLE)

@@ -254,3 +254,34 @@ def test_a_role_that_prefers_the_old_master_stays_away_while_that_is_restarted()
     done = during(world, 10)
     assert done.index("start writes") < done.index("start db"), done
     assert done[: done.index("start db")].count("demote db") == 1
+
+
+def untended(world: World, peer: Peer) -> None:
+    told = {f"untended-{peer.instance}": "Secret tls is not there"}
+    world.cluster_state.update(peer.node, lambda before: history.set_attributes(before, told))
+    world.advance()
+
+
+def empty(world: World, kind: str, node: str, **more: Any) -> None:
+    body = {"resource": "set", "node": node} if kind == "ban" else {"node": node, "on": True}
+    request = Request("1", kind, {**body, **more}, "anna", 0.0)
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+
+
+@pytest.mark.parametrize("kind", ["standby", "ban"])
+def test_no_instance_is_stopped_by_order_while_nobody_can_look_after_the_master(kind: str) -> None:
+    world, master, replica = serving()
+    untended(world, master)
+    for node, risk in ((master.node, "hand its role over"), (replica.node, "let it go on without the replica")):
+        with pytest.raises(Refusal, match=f"cannot look after {master.instance} on {master.node}, nor {risk}"):
+            empty(world, kind, node)
+    empty(world, kind, *{"n1", "n2", "n3"} - {master.node, replica.node})
+    assert during(world, 2) == []
+    empty(world, kind, replica.node, anyway=True)
+    assert "stop db" in during(world, 2)
+
+
+def test_what_was_said_of_a_replica_while_it_was_the_master_refuses_nothing() -> None:
+    world, _, replica = serving()
+    untended(world, replica)
+    empty(world, "standby", replica.node)
