@@ -221,8 +221,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return self._why_not_begin(ctx) or super().may_start(ctx)
 
     def _why_not_begin(self, ctx: ActionContext) -> ActionResult | None:
-        found = ctx.record.read()
-        record = before = from_json(found)
+        try:
+            found = ctx.record.read()
+            record = before = from_json(found)
+        except ValueError as error:
+            return waiting(str(error))
         is_void = _has_lost_all_disks(ctx, record)  # what is on record speaks of data that are nowhere
         if (record.master is None or record.anew or is_void) and (former := self._former(ctx)):
             ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: former}
@@ -251,7 +254,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def _own_disk(self, ctx: ActionContext) -> str:
         """Which disk its claim has now; empty: not known. Raises KubeError."""
         try:
-            claim = data_claim(super()._template(ctx)["spec"], ctx.text("container"))
+            claim = data_claim(self._template(ctx)["spec"], ctx.text("container"))
             return volume_behind(ctx, ctx.text("namespace"), claim).unique_name
         except (TemplateError, NotFound, UnusableVolume):  # what is wrong with that, the start itself tells
             return ""
@@ -270,9 +273,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if (first := before_scaling(workload)) and not ctx.record.read():
             raise TemplateNotThere(f"StatefulSet {name_of(workload)} lends no template to a set: {first}hamgr runs it")
 
-    def _template(self, ctx: ActionContext) -> Obj:
-        template = super()._template(ctx)
-        record, number = from_json(ctx.record.read()), ctx.number or 0
+    def _completed(self, ctx: ActionContext, template: Obj) -> Obj:
+        try:
+            record, number = from_json(ctx.record.read()), ctx.number or 0
+        except ValueError as error:
+            raise TemplateNotThere(str(error)) from error
         named = (ctx.text("secret"), ctx.text("secret_key")) if ctx.text("secret") else None
         admin = named or secret_behind(template, PASSWORD_VARIABLES) or ("", "")
         server = Server(
@@ -296,7 +301,10 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def park(self, ctx: ActionContext) -> ActionResult:
         """Refused while something is to be done to the data once: a parked pod starts at some time later, when that may
         take back or replace what was acknowledged since."""
-        record = from_json(ctx.record.read())
+        try:
+            record = from_json(ctx.record.read())
+        except ValueError as error:
+            return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: {error}")
         if ctx.number in record.replaced or _seed(ctx, record):
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: it has to follow the master first")
         return super().park(ctx)
@@ -628,11 +636,12 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     # -- what the sequences work on ------------------------------------------------------------------------------
 
     def _why_locked_out(self, ctx: ActionContext, met: Exception) -> str:
-        """After an error: why hamgr cannot log in at the instance, which no restart would change; empty: it can."""
+        """After an error: why hamgr cannot log in at the instance or read the set's record, which no restart would
+        change; empty: it can."""
         if is_refused_login(met):
             return f"hamgr cannot log in: {said(met)}"
         try:
-            self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
+            self._group(ctx).record()
             for pod in self._running(ctx, ctx.number or 0):
                 self.login(ctx, pod)
         except Unavailable:  # the action is tried again

@@ -703,7 +703,7 @@ class PodAgent(Agent):
         if last is not None:
             return last
         try:
-            return self.wanted(ctx)
+            return _rendered(ctx, self._template(ctx))  # it has all that can be written to
         except TemplateError:
             return None  # never could be started
 
@@ -754,14 +754,13 @@ class PodAgent(Agent):
 
     def wanted(self, ctx: ActionContext) -> Obj:
         """The pod as it should be on this node. Raises TemplateError, KubeError."""
-        template = self._template(ctx)
-        return render(
-            template,
-            cluster=ctx.cluster,
-            instance=ctx.name,
-            node=ctx.node,
-            namespace=ctx.text("namespace"),
-        )
+        return _rendered(ctx, self._completed(ctx, self._template(ctx)))
+
+    def _completed(self, ctx: ActionContext, template: Obj) -> Obj:
+        """The operator's template with what the agent adds. A stop does without that, so it is no volume that can be
+        written to. Raises TemplateError, KubeError."""
+        del ctx
+        return template
 
     def check_workload(self, ctx: ActionContext, workload: Obj) -> None:
         """For agents that do not take the template of every workload. Raises TemplateError."""
@@ -897,3 +896,7 @@ def _unmarked(pod: Obj) -> Obj:
     """The pod as it is once it has been adopted."""
     annotations = {k: v for k, v in annotations_of(pod).items() if k != ANNOTATION_PARKED}
     return pod | {"metadata": pod["metadata"] | {"annotations": annotations}}
+
+
+def _rendered(ctx: ActionContext, template: Obj) -> Obj:
+    return render(template, cluster=ctx.cluster, instance=ctx.name, node=ctx.node, namespace=ctx.text("namespace"))

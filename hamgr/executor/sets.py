@@ -103,7 +103,8 @@ class SharedRecord(Protocol):
     """
 
     def read(self) -> dict[str, Any]:
-        """What is written there now, by a linearizable read; empty when nothing is."""
+        """What is written there now, by a linearizable read; empty when nothing is. Raises ValueError for what is no
+        JSON object: that one is for the agent, since it says nothing against an instance that runs."""
 
     def write(self, value: Mapping[str, Any]) -> None:
         """Replace what was read; returns once it is safe in etcd. Fails when another action has written since."""

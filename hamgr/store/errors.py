@@ -39,6 +39,10 @@ class StoreConfigError(StoreError):
     exit_code = Exit.CONFIG
 
 
+class Unreadable(StoreError, ValueError):
+    """A key has a value that nobody can use, and that must not count as none."""
+
+
 class CompareFailed(StoreError):
     """A write was refused because a key is not as the writer believed; nothing was written."""
 

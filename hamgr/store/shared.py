@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from hamgr.store.errors import CompareFailed, StoreError
+from hamgr.store.errors import CompareFailed, Unreadable
 from hamgr.store.leadership import Leadership
 from hamgr.store.store import Store
 
@@ -21,11 +21,10 @@ class StoredRecord:
         self._revision: int | None = None  # of the key as it was last read or written here; 0: it was absent
 
     def read(self) -> dict[str, Any]:
-        """What is there now; empty when nothing is. Raises StoreError, also for what nobody can use: it must not count
-        as nothing."""
+        """What is there now; empty when nothing is. Raises StoreUnavailable, Unreadable."""
         entry = self._store.get(self._key)
         if entry is not None and not isinstance(entry.value, dict):
-            raise StoreError(f"{self._store.full_key(self._key)} in etcd is no JSON object: correct or delete it")
+            raise Unreadable(f"{self._store.full_key(self._key)} in etcd is no JSON object: correct or delete it")
         self._revision = 0 if entry is None else entry.mod_revision
         return {} if entry is None else dict(entry.value)
 

@@ -335,6 +335,25 @@ def _locked_out(stage: SetCluster, name: str, *, crash: bool) -> None:
     assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]
 
 
+def _unreadable_record(value: object) -> Callable[[SetCluster], None]:
+    """Somebody writes that in place of the set's record. Meanwhile the leader changes, and the replica's pod goes."""
+
+    def strike(stage: SetCluster) -> None:
+        record, began, master = stage.record(), len(stage.events()), uid_of(stage.instance(master=True))
+        replica = stage.instance(master=False)["metadata"]["name"]
+        stage.put_record(value)
+        stage.wait(lambda: "untended" in [each.code for each in stage.status().findings], 30, "a finding")
+        assert any("correct or delete it" in each.text for each in stage.status().findings)
+        stage.sandbox.kill_hamgrd(stage.leader())
+        stage.delete_pod(replica)
+        stage.wait(lambda: any(each.code == "waiting" for each in stage.events()[began:]), 40, "its start to wait")
+        stage.put_record(record)
+        assert uid_of(stage.instance(master=True)) == master
+        assert not [each.text for each in stage.events()[began:] if each.code == "fence"]
+
+    return strike
+
+
 def _tls_off(stage: SetCluster) -> None:
     assert _requires_tls(stage), "this incident follows the one that switches TLS on"
     _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
@@ -384,6 +403,8 @@ PAIR = (
     Incident("the certificates' Secret is away", lambda stage: _locked_out(stage, "tls", crash=False), stays=True),
     Incident("TLS switched off", _tls_off, stays=False),
     Incident("a crash while root's Secret is away", lambda stage: _locked_out(stage, "mariadb", crash=True)),
+    Incident("the set's record is no object", _unreadable_record("master: 0"), stays=True),
+    Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),

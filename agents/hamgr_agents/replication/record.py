@@ -186,4 +186,4 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             incomplete={int(n): (str(d), str(s)) for n, (d, s) in (value.get("incomplete") or {}).items()},
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
-        raise ValueError(f"the set's record in etcd cannot be read: {error}") from error
+        raise ValueError(f"the set's record in etcd cannot be read ({error}): correct or delete it") from error

@@ -5,7 +5,6 @@ import threading
 import pytest
 
 from hamgr.store import CompareFailed, Deposed, Leadership, Store
-from hamgr.store.errors import StoreError
 from hamgr.store.shared import StoredRecord
 
 pytestmark = pytest.mark.etcd
@@ -58,7 +57,7 @@ def test_what_nobody_can_use_does_not_count_as_nothing(store: Store) -> None:
     leadership = Leadership(store, "n1")
     leadership.campaign()
     store.transact(puts={KEY: [1]})
-    with pytest.raises(StoreError, match="no JSON object"):
+    with pytest.raises(ValueError, match="no JSON object"):
         StoredRecord(store, leadership, KEY).read()
 
 

@@ -22,6 +22,7 @@ from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.errors import NotFound, Unavailable
 from hamgr.kube.objects import POD, PVC, Kind
 from hamgr.kube.pods import judge_pod
+from hamgr.kube.volumes import claims_of
 
 TEMPLATE = {
     "spec": {
@@ -49,7 +50,7 @@ def context(record: Record, *peers: Peer, **orders: str) -> ActionContext:
 
 def prepared(ctx: ActionContext) -> tuple[str, str, str]:
     """HAMGR_SEED and HAMGR_REPLACED of the pod that it would get, and who may give a copy."""
-    template = ReplicatedMariaDbAgent()._template(ctx)
+    template = ReplicatedMariaDbAgent()._completed(ctx, TEMPLATE)
     variables = {each["name"]: each.get("value") for each in template["spec"]["initContainers"][0]["env"]}
     return (
         str(variables["HAMGR_SEED"]),
@@ -83,6 +84,16 @@ def test_no_pod_is_parked_that_would_replace_or_take_back_data_at_some_time_late
         parked = agent.park(ctx)
         assert parked.rc is Ocf.ERR_GENERIC
         assert "has to follow the master first" in parked.reason
+
+
+def test_a_record_that_cannot_be_read_has_a_start_wait_and_is_nothing_to_a_stop() -> None:
+    """Both failed, and one healthy node after the other was fenced."""
+    agent, cache = ReplicatedMariaDbAgent(), SimpleNamespace(last_seen=lambda *_: None)
+    ctx = replace(context(Record(master="db:0"), MASTER), kube=object(), cache=cache)  # type: ignore[arg-type]
+    started = agent.start(ctx)
+    assert (started.waiting, "correct or delete it" in started.reason) == (True, True)
+    assert "is not parked" in agent.park(ctx).reason
+    assert claims_of(agent._wanted_or_last(ctx) or {}) == ("data-1",)
 
 
 @pytest.mark.parametrize(("disk", "failover"), [("old", "2@0-0-7"), ("", "2@0-0-7"), ("of a snapshot", "")])
