@@ -16,8 +16,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from fixtures.browser import browser
-from fixtures.etcd import free_port
 from fixtures.live_cluster import LiveCluster
+from fixtures.ports import free_port
 
 DOCS = Path(__file__).parents[1] / "docs"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from fixtures.etcd import free_port
+from fixtures.ports import free_port
 from fixtures.waiting import wait_until
 
 from hamgr.daemon.settings import load_settings

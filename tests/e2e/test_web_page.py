@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from fixtures.browser import browser
-from fixtures.etcd import free_port
+from fixtures.ports import free_port
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 

@@ -13,7 +13,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from fixtures.etcd import EtcdServer, free_port
+from fixtures.etcd import EtcdServer
+from fixtures.ports import free_port
 from fixtures.waiting import wait_until
 
 from hamgr.api.status import StatusDoc

@@ -17,7 +17,8 @@ from typing import Any
 
 import pytest
 import trustme
-from fixtures.etcd import EtcdServer, ServerTls, free_port, require_etcd
+from fixtures.etcd import EtcdServer, ServerTls, require_etcd
+from fixtures.ports import free_port
 from fixtures.waiting import wait_until
 
 from hamgr.store import Leadership, Store, StoreAuthError, StoreConfig, StoreConfigError, StoreError, StoreUnavailable

@@ -8,7 +8,7 @@ import urllib.error
 import urllib.request
 
 import pytest
-from fixtures.etcd import free_port
+from fixtures.ports import free_port
 from prometheus_client import CollectorRegistry, Gauge
 
 from hamgr.daemon.http import serve

@@ -17,7 +17,8 @@ from pathlib import Path
 import hamgr_agents.replication
 import pymysql
 import pytest
-from fixtures.databases import AS_ROOT, Database, free_port, needs_mariadb
+from fixtures.databases import AS_ROOT, Database, needs_mariadb
+from fixtures.ports import free_port
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position

@@ -16,7 +16,8 @@ from unittest.mock import patch
 
 import pymysql
 import pytest
-from fixtures.databases import Database, free_port, needs_mariadb
+from fixtures.databases import Database, needs_mariadb
+from fixtures.ports import free_port
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import drift, promotion, tending
