@@ -138,6 +138,9 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     running = [peer for peer in parts.peers.of(primitive) if peer.node]
     if not running:
         raise Refusal(f"{resource} does not run, so it cannot be restarted: `hamgr why {resource}`", Exit.ERROR)
+    if (master := _untended(running)) is not None:
+        advice = f"mend that first; `hamgr disable {resource}` and `enable` restart all instances at once"
+        raise _refusal(master, "have a replica follow it again", advice)
     for peer in running:
         parts.cluster_state.set_state(history.outdated(parts.cluster_state.state(peer.node), peer.instance))
     parts.transitions.reschedule(f"{by} asked for a restart")
@@ -148,14 +151,22 @@ def refuse_while_untended(parts: Parts, node: str, resource: str = "") -> None:
     """Raises Refusal where an instance would be stopped on the node while the agent cannot look after its master: in a
     master's place nobody might be promoted, and for a replica writes might wait.
 
-    resource: a replicated set; empty: any. A restart is not refused: it may be what lets hamgr in again.
+    resource: a replicated set; empty: any.
     """
     for primitive in [_with_roles(parts, resource)[1]] if resource else parts.cluster.configured.unique:
         peers = parts.peers.of(primitive)
-        for master in (peer for peer in peers if peer.role == PROMOTED and not peer.lost):
-            why = master.attributes.get(f"{UNTENDED}{master.instance}")
-            if why and any(peer.node == node for peer in peers):
-                risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
-                text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {why}"
-                advice = "Nothing was changed: mend that first; `--anyway` stops it all the same"
-                raise Refusal(f"{text}. {advice}", Exit.UNAVAILABLE)
+        if (master := _untended(peers)) is not None and any(peer.node == node for peer in peers):
+            risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
+            raise _refusal(master, risk, "mend that first; `--anyway` stops it all the same")
+
+
+def _untended(peers: Sequence[Peer]) -> Peer | None:
+    """The master, if its agent cannot look after it."""
+    masters = (peer for peer in peers if peer.role == PROMOTED and not peer.lost)
+    return next((peer for peer in masters if peer.attributes.get(f"{UNTENDED}{peer.instance}")), None)
+
+
+def _refusal(master: Peer, risk: str, advice: str) -> Refusal:
+    why = master.attributes[f"{UNTENDED}{master.instance}"]
+    text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {why}"
+    return Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)

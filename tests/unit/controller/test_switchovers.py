@@ -285,3 +285,18 @@ def test_what_was_said_of_a_replica_while_it_was_the_master_refuses_nothing() ->
     world, _, replica = serving()
     untended(world, replica)
     empty(world, "standby", replica.node)
+
+
+def test_no_replica_is_restarted_that_nobody_could_have_follow_again() -> None:
+    """Writes waited for it from then on, and the master's restart as well."""
+    world, master, replica = serving()
+    untended(world, master)
+    with pytest.raises(Refusal, match=r"nor have a replica follow it again.*`hamgr disable set`"):
+        order(world, "restart")
+    world.cluster_state.update(replica.node, lambda before: history.outdated(before, replica.instance))
+    world.transitions.reschedule("a changed definition")
+    assert during(world, 3) == []
+    assert f"until hamgr can look after {master.instance}" in doing(world.transitions, [])
+    mended = {f"untended-{master.instance}": None}
+    world.cluster_state.update(master.node, lambda before: history.set_attributes(before, mended))
+    assert during(world, 15) == ["stop db", "start db"]
