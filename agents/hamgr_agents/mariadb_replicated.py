@@ -75,8 +75,8 @@ from hamgr_agents.replication.settings import replica_account
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
-from hamgr_agents.replication.view import look, still_receives
-from hamgr_agents.sql import Login, Session, authorities, end_late_session, is_refused_login, writing
+from hamgr_agents.replication.view import Seen, look, still_receives
+from hamgr_agents.sql import Login, Session, authorities, end_late_session, is_not_allowed, is_refused_login, writing
 
 _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
@@ -270,7 +270,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def check_workload(self, ctx: ActionContext, workload: Obj) -> None:
         """No set begins on claims that their StatefulSet may delete. To refuse one that has begun would keep no claim,
         and cost its failover."""
-        if (first := before_scaling(workload)) and not ctx.record.read():
+        if (first := before_scaling(workload)) and not _has_begun(ctx):
             raise TemplateNotThere(f"StatefulSet {name_of(workload)} lends no template to a set: {first}hamgr runs it")
 
     def _completed(self, ctx: ActionContext, template: Obj) -> Obj:
@@ -310,7 +310,10 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return super().park(ctx)
 
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
-        replaced = self._replaced(ctx, from_json(ctx.record.read()))
+        try:
+            replaced = self._replaced(ctx, from_json(ctx.record.read()))
+        except ValueError as error:
+            return Due(str(error), self.recheck_s, outside=True)
         if judged.state in _COMES_UP and replaced and _replaced_by(pod) != replaced:
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)
@@ -448,13 +451,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
                 with writing(login, group.admit, TURN_S) as session:
                     read_certificates(session)
-            record = group.record()
             writable = not seen.read_only
+            if not ctx.interval_ms and writable:  # a probe only looks
+                return replace(result, rc=Ocf.RUNNING_PROMOTED, attributes=_attributes(ctx, _MASTER, "", ""))
+            record = group.record()
             if ctx.interval_ms and promoted and not writable and record.master == group.me:
                 result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason, acted=True)
                 writable = True
-            if not ctx.interval_ms and writable:  # a probe only looks
-                return replace(result, rc=Ocf.RUNNING_PROMOTED, attributes=_attributes(ctx, _MASTER, "", ""))
             if writable:
                 is_left = bool(result.attributes.get(f"{UNSAFE}{ctx.instance}"))
                 state = tend_master(group, self._since, may_not_wait=is_left and drift.may_acknowledge_alone(changed))
@@ -479,8 +482,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 # After a refresh nothing else says so, and its clients would be cut off.
                 promoted, result = True, replace(result, attributes=promotion_score(ctx.instance, _MASTER))
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
-            stuck = "no replica acknowledges" if seen is not None and seen.waits_s > _STUCK_S else ""
-            waits = _writes(ctx, stuck, untended=said(error)) if promoted else _writes(ctx, "")
+            waits = _writes(ctx, _why_stuck(seen), untended=said(error)) if promoted else _writes(ctx, "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
             attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
@@ -636,10 +638,12 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     # -- what the sequences work on ------------------------------------------------------------------------------
 
     def _why_locked_out(self, ctx: ActionContext, met: Exception) -> str:
-        """After an error: why hamgr cannot log in at the instance or read the set's record, which no restart would
-        change; empty: it can."""
+        """After an error: why hamgr cannot log in at the instance, act there or read the set's record, which no
+        restart would change; empty: it can."""
         if is_refused_login(met):
             return f"hamgr cannot log in: {said(met)}"
+        if is_not_allowed(met):
+            return f"hamgr's account lacks a privilege: {said(met)}"
         try:
             self._group(ctx).record()
             for pod in self._running(ctx, ctx.number or 0):
@@ -735,6 +739,13 @@ def _has_lost_all_disks(ctx: ActionContext, record: SetRecord) -> bool:
     return not among(via.kube.list(PV.collection()).items)  # once more, and not by what a watch has told so far
 
 
+def _has_begun(ctx: ActionContext) -> bool:
+    try:
+        return bool(ctx.record.read())
+    except ValueError:
+        return True
+
+
 def _is_master_on_record(ctx: ActionContext) -> bool:
     try:
         return from_json(ctx.record.read()).master == (ctx.number or 0)
@@ -807,6 +818,13 @@ def _state(ctx: ActionContext, told: str) -> dict[str, str | None]:
 
 def _writes(ctx: ActionContext, why: str, untended: str = "") -> dict[str, str | None]:
     return {f"{WRITES}{ctx.instance}": why or None, f"{UNTENDED}{ctx.instance}": untended or None}
+
+
+def _why_stuck(master: Seen | None) -> str:
+    """Why writes to a master wait, as far as a look at it has told."""
+    if master is not None and master.read_only:
+        return "it is read-only"
+    return "no replica acknowledges" if master is not None and master.waits_s > _STUCK_S else ""
 
 
 def _set_back(ctx: ActionContext, group: Group, changed: Mapping[str, str], result: ActionResult) -> ActionResult:

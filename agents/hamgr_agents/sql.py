@@ -20,6 +20,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE--
 _OWN_CODES = (0, *range(2000, 3000))
 # The password is wrong or has expired, host or account are blocked, locked or at a limit, or need a plugin or TLS.
 _REFUSED_LOGINS = (1045, 1129, 1130, 1203, 1226, 1251, 1524, 1698, 1820, 1862, 2059, 3159, 4150, 4151)
+_NOT_ALLOWED = (1044, 1095, 1142, 1227)  # for a database, another's thread, a table, a statement
 
 STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for someone to free space')"
 """How many sessions of a server wait for space on its disk. It looks for some once a minute."""
@@ -54,6 +55,11 @@ def is_refused_login(error: Exception) -> bool:
     """Whether a server is there, and we do not get in: it refuses the account, or we refuse its certificate."""
     is_untrusted = isinstance(getattr(error, "original_exception", None), ssl.SSLCertVerificationError)
     return is_untrusted or (not isinstance(error, OSError) and code_of(error) in _REFUSED_LOGINS)
+
+
+def is_not_allowed(error: Exception) -> bool:
+    """Whether the account lacks a privilege."""
+    return not isinstance(error, OSError) and code_of(error) in _NOT_ALLOWED
 
 
 def code_of(error: Exception) -> int:

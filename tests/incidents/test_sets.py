@@ -354,6 +354,23 @@ def _unreadable_record(value: object) -> Callable[[SetCluster], None]:
     return strike
 
 
+def _record_lost(stage: SetCluster) -> None:
+    """Instance 1 has acknowledged alone. Then all is stopped, and started with nothing on record."""
+    if _claim(stage.instance(master=True)).endswith("0"):
+        stage.order("switchover", "mariadb-set")
+        stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+    replica = stage.instance(master=False)
+    _signal(stage, replica, signal.SIGSTOP)
+    stage.wait(lambda: stage.record()["alone"], 30, "the master to go on alone")
+    time.sleep(1)
+    stage.order("disable", "mariadb-set")
+    stage.wait(lambda: len(stage.pods()) == 1 or None, 30, "the master to end")
+    _signal(stage, replica, signal.SIGKILL)
+    stage.wait(lambda: not stage.pods(), 60, "all to end")
+    stage.put_record({})
+    stage.order("enable", "mariadb-set")
+
+
 def _tls_off(stage: SetCluster) -> None:
     assert _requires_tls(stage), "this incident follows the one that switches TLS on"
     _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
@@ -405,6 +422,7 @@ PAIR = (
     Incident("a crash while root's Secret is away", lambda stage: _locked_out(stage, "mariadb", crash=True)),
     Incident("the set's record is no object", _unreadable_record("master: 0"), stays=True),
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
+    Incident("the set's record is lost while all is stopped", _record_lost, "nothing was on record"),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),

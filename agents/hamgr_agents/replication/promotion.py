@@ -74,6 +74,8 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
         with writing(group.locate(group.me), group.admit, left(until)) as session:
             if record.master is None and not accepted_by and (why := why_unfit(session)):
                 raise Refused(f"no set begins: {why}")
+            if record.master is None and not accepted_by:
+                _refuse_as_former_replica(group, look(session))
             if master == group.me:
                 if not accepted_by:
                     _compare(group, record, look(session))
@@ -81,6 +83,18 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
             if master is not None and asked is not None and (last := asked.result()) is not None:
                 return _take_over(group, session, master, last, until, accepted_by)
             return _succeed(group, session, record, until, accepted_by, patient=patient)
+
+
+def _refuse_as_former_replica(group: Group, own: Seen) -> None:
+    """With nothing on record: raises Refused where this instance has followed another one of the set, which may have
+    more. That goes on record, since no other instance is started while the set seems to have no data."""
+    others = group.names.keys() - {group.me}
+    if own.replication is None or own.replication.account != group.terms.account or not others:
+        return
+    record = group.update(lambda now: now.guessed(group.me, others, own.state) if now.master is None else now)
+    assert record.master is not None
+    told = f"nothing was on record of the set, and {group.names[group.me]} has followed another instance"
+    raise Refused(f"{told}: {group.name(record.master)} is awaited")
 
 
 def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
@@ -194,6 +208,8 @@ def _succeed(
         raise Refused(f"{group.name(record.master)} does not answer, and nothing proves that it does not run any more")
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
+    if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
+        raise writes
     heard = {number: each for number, each in found.items() if isinstance(each, Heard)}
     try:
         heard[group.me] = _what_it_has(session, group, record, group.me, left(until))
@@ -247,7 +263,10 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
 
 
 def _heard(group: Group, record: SetRecord, number: int) -> Heard:
+    """Raises Refused of one that takes writes: it is the master, whatever the record says."""
     with writing(group.locate(number), group.admit, _TURN_S) as session:
+        if not int(session.one("SELECT @@read_only")):
+            raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
         return _what_it_has(session, group, record, number, _TURN_S)
 
 

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, position
+from hamgr_agents.replication.settings import server_id
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +65,15 @@ class SetRecord:
         told, alone = dict.fromkeys(others, number), "what was on record of the set was older than its servers"
         found = SetRecord(number, self.term + 1, frozenset(told), alone, disks=self.disks, told=told)
         return self._carried_on(found, number)._with(number, disk)
+
+    def guessed(self, replica: int, others: Collection[int], state: Writers) -> SetRecord:
+        """In place of a record that was lost, where ``replica`` has followed one of the others: the one whose
+        transactions it has last, if that tells. A wrong guess is a record that is older than its servers, and is found
+        out like one."""
+        wrote = {server: sequence for (_, server), sequence in state.last.items()}
+        master = max(sorted(others), key=lambda number: wrote.get(server_id(number), 0))
+        told = dict.fromkeys({replica, *others} - {master}, master)
+        return SetRecord(master, self.term + 1, frozenset(told), "what was on record of the set was lost", told=told)
 
     def promoted(
         self,

@@ -34,6 +34,7 @@ class Replication:
     broken: bool  # whether applying has stopped on an error of its own
     by_gtid: bool  # else a rescue has begun: it applies a relay log, and `received` says nothing of that
     filters: tuple[str, ...] = ()  # the variables by which it leaves something out of what it has acknowledged
+    account: str = ""  # by which it logs in at the master
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,6 +171,7 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         broken=bool(sql_code) and row["Slave_SQL_Running"] != "Yes",
         by_gtid=row["Using_Gtid"] != "No",
         filters=tuple(name.lower() for name, value in row.items() if _FILTER.fullmatch(name) and value),
+        account=str(row["Master_User"]),
     )
 
 

@@ -124,7 +124,9 @@ def test_a_full_disk_does_not_hang(
         made.databases[0].kill()
 
 
-@pytest.mark.parametrize("how", ["wrong password", "no password", "no replica's password", "no certificates"])
+@pytest.mark.parametrize(
+    "how", ["wrong password", "no password", "no replica's password", "no certificates", "no privileges", "no record"]
+)
 def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     made: ReplicatedSet,
     world: ScriptedCluster,
@@ -139,6 +141,11 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     monkeypatch.setattr(agent, "_disk", lambda _ctx, _number: "")  # nor a claim
     if how == "wrong password":
         world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"password": "eA=="}})
+    elif how == "no privileges":
+        made.databases[0].sql("CREATE USER keeper IDENTIFIED BY 'secret'")
+        ctx = replace(ctx, params={**ctx.params, "user": "keeper"})
+    elif how == "no record":
+        made.shared.value = {"master": "db:0"}
     elif how == "no certificates":
         monkeypatch.setattr("hamgr_agents.mariadb_replicated.certificates_of", lambda _pod: "gone")
     else:

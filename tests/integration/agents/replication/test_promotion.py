@@ -184,6 +184,50 @@ def test_no_set_begins_whose_binary_log_leaves_databases_out(databases: Database
         pymysql.connect(host="127.0.0.1", port=master.port, user="app", password="app").query(INSERTS[0])
 
 
+def with_its_record_lost(databases: Databases, count: int) -> ReplicatedSet:
+    """The last instance is the master, and has rows that no other has."""
+    made = started(databases, count)
+    made.demote(0)
+    made.promote(count - 1)
+    made.settle()
+    made.databases[-1].sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+    for each in made.databases[:-1]:
+        each.sql("STOP SLAVE")
+    made.databases[-1].sql(*INSERTS)
+    made.shared.value, made.copies = {}, False
+    return made
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_a_set_whose_record_is_lost_goes_on_from_its_master(databases: Databases, count: int) -> None:
+    """In a set of three the first guess is wrong: no replica has anything that the master has written."""
+    made, master = with_its_record_lost(databases, count), count - 1
+    for each in made.databases:
+        each.kill()
+    made.gone = set(range(1, count))
+    made.databases[0].start()
+    for _ in range(2):
+        with pytest.raises(Refused, match=r"db:1 is awaited"):
+            made.promote(0)
+    for each in made.databases[1:]:
+        each.start()
+    made.gone = set()
+    for number in range(master):
+        with pytest.raises(Refused):
+            made.promote(number)
+    made.promote(master)
+    made.settle()
+    wait_until(lambda: all(each.ids() >= ROWS for each in made.databases))
+
+
+def test_nobody_is_promoted_beside_a_master_of_which_nothing_is_on_record(databases: Databases) -> None:
+    made = with_its_record_lost(databases, 2)
+    made.databases[0].sql("RESET SLAVE ALL")
+    with pytest.raises(Refused, match="db:1 takes writes"):
+        made.promote(0)
+    assert made.look(0).read_only
+
+
 def with_a_foreign_replica(databases: Databases, *, acknowledges: bool) -> tuple[ReplicatedSet, Database]:
     """A pair, and a third server that follows its master, even by the set's own account."""
     made = started(databases, 3)
