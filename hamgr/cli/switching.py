@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from datetime import datetime
+from math import inf
 
 import click
 
@@ -21,6 +22,7 @@ from hamgr.store.store import Store
 
 _LOOK_S = 0.1
 _GRACE_S = 5.0  # beyond the order's own time, until the leader has told what became of it
+_WHOLE_S = 1.0
 _TELLING = ("stop", "demote", "promote", "start")
 
 
@@ -32,7 +34,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     if output == TEXT:
         click.echo(f"{answer.instance} on {answer.node} is to be promoted")
     deadline = time.monotonic() + order.timeout_s + _GRACE_S
-    if not _promoted(store, answer, deadline, earlier):
+    if not _promoted(store, answer, deadline, before, earlier):
         why = _refused(store, answer, began) or "`hamgr events` says what happened"
         raise CommandError(f"{answer.instance} was not promoted within {order.timeout_s:g} s: {why}", Exit.TIMEOUT)
     away_s = _outage_s(store, began)
@@ -67,21 +69,29 @@ def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:
     return "; ".join(f"{leaf.id}: {leaf.note or leaf.role}" for leaf in now.leaves() if leaf.id in missing)
 
 
-def _promoted(store: Store, order: Switched, deadline: float, earlier: list[Event]) -> bool:
-    """Wait until the instance is the promoted one and nothing is under way any more.
+def _promoted(store: Store, order: Switched, deadline: float, before: StatusDoc, earlier: list[Event]) -> bool:
+    """Wait until the instance is the promoted one and nothing is under way any more, or only what has nothing to do
+    with it: all that ran before has run again for a moment.
 
     Raises CommandError when the leader has undone the order. earlier: what it had undone before.
     """
+    ran, whole_at = _running(before), inf
     while time.monotonic() < deadline:
         doc = _status(store)
         found = next((leaf for leaf in doc.leaves() if leaf.id == order.instance), None)
-        if found is not None and found.role == "Promoted" and order.node in found.nodes and doc.transition is None:
+        is_promoted = found is not None and found.role == "Promoted" and order.node in found.nodes
+        whole_at = min(whole_at, time.monotonic()) if is_promoted and ran <= _running(doc) else inf
+        if is_promoted and (doc.transition is None or time.monotonic() - whole_at >= _WHOLE_S):
             return True
         for event in _undone(store) if doc.transition is None else ():
             if event.resource == order.before and event not in earlier:
                 raise CommandError(f"{order.instance} was not promoted, all is as it was: {event.text}", Exit.ERROR)
         time.sleep(_LOOK_S)
     return False
+
+
+def _running(doc: StatusDoc) -> set[str]:
+    return {leaf.id for leaf in doc.leaves() if leaf.nodes and not leaf.pending}
 
 
 def _events(store: Store, since: float) -> list[tuple[float, Event]]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import time
 from typing import Any
 
 import pytest
@@ -46,7 +47,24 @@ def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: 
     monkeypatch.setattr(switching, "_status", lambda _: status("", ""))
     store: Any = None
     with pytest.raises(CommandError, match="all is as it was: new reason"):
-        switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), [old])
+        switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), status("", ""), [old])
+
+
+@pytest.mark.parametrize(("clients", "ends"), [(("n1",), True), ((), False)])
+def test_the_wait_is_for_the_clients_and_not_for_a_slow_start_of_something_else(
+    monkeypatch: pytest.MonkeyPatch, clients: tuple[str, ...], ends: bool
+) -> None:
+    before = StatusDoc("test", resources=(ResourceStatus("writes", nodes=("n0",)),))
+    leaves = (
+        ResourceStatus("db:1", role="Promoted", nodes=("n1",)),
+        ResourceStatus("writes", nodes=clients),
+        ResourceStatus("disk:2", pending="Starting"),
+    )
+    under_way: Any = object()
+    monkeypatch.setattr(switching, "_status", lambda _: StatusDoc("test", resources=leaves, transition=under_way))
+    monkeypatch.setattr(switching, "_WHOLE_S", 0.0)
+    store: Any = None
+    assert switching._promoted(store, Switched("db:1", "n1", "db:0"), time.monotonic() + 0.5, before, []) is ends
 
 
 @pytest.mark.parametrize(
