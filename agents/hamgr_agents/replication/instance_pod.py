@@ -100,6 +100,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     prepare: Obj = {
         **common,
         "name": PREPARE,
+        "terminationMessagePolicy": "FallbackToLogsOnError",  # after a failed start its log goes with the pod
         "command": ["sh", "-c", _script("prepare.sh"), PREPARE, *_options(main)],
         **{key: main[key] for key in ("envFrom", "resources") if key in main},
         "env": [

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from hamgr_sandbox.node.backoff import Backoff
@@ -16,6 +17,15 @@ from hamgr_sandbox.node.status import ContainerReport, Running, Terminated, Wait
 Json = dict[str, Any]
 UNKNOWN = "Unknown"
 """The reason of an end that nobody saw."""
+_LAST_WORDS = 2000  # characters
+
+
+def last_words(log: Path) -> str:
+    """The end of a container's output, which goes with its pod."""
+    try:
+        return log.read_text(errors="replace")[-_LAST_WORDS:].rstrip()
+    except OSError:
+        return "without a log"
 
 
 @dataclass
@@ -88,7 +98,12 @@ class Track:
         if self.failure is not None or run is None or run.exit_code is None:
             return self.failure
         finished, reason = run.finished_at or run.started_at, UNKNOWN if run.lost else ""
-        return Terminated(run.exit_code, run.started_at, finished, container_id(run), reason)
+        return Terminated(run.exit_code, run.started_at, finished, container_id(run), reason, self._message(run))
+
+    def _message(self, run: Container) -> str:
+        """Its termination message. No container here has a /dev/termination-log."""
+        falls_back = run.exit_code and self.spec.get("terminationMessagePolicy") == "FallbackToLogsOnError"
+        return last_words(Path(run.log)) if falls_back else ""
 
     def began(self, run: Container) -> None:
         """A new run: everything that was known of the one before is history."""

@@ -40,7 +40,7 @@ from hamgr_sandbox.node.probes import Probe, is_due, next_tick
 from hamgr_sandbox.node.reporter import Reporter
 from hamgr_sandbox.node.runtime import Container
 from hamgr_sandbox.node.status import PodReport, Terminated, Waiting, differs, pod_status, rejected_status
-from hamgr_sandbox.node.track import Track, tracks_of
+from hamgr_sandbox.node.track import Track, last_words, tracks_of
 from hamgr_sandbox.node.volumes import Volumes
 
 Json = dict[str, Any]
@@ -52,7 +52,6 @@ _CONFIG_RETRY_S = 10.0
 _MOUNT_PATIENCE_S = 123.0
 _STUCK_RETRY_S = 1.0
 _BY_SIGNAL = 128  # exit codes from here on
-_LAST_WORDS = 2000  # characters
 
 
 @dataclass(frozen=True)
@@ -125,7 +124,7 @@ class Worker:
         if track is None:
             return
         if 0 < (run.exit_code or 0) < _BY_SIGNAL:
-            said = _last_words(log_file(self._node.root, self._pod, run.name, track.runs - 1))
+            said = last_words(log_file(self._node.root, self._pod, run.name, track.runs - 1))
             log.warning("container %s of pod %s ended with %s: %s", run.name, self._title, run.exit_code, said)
         if track.tell_exit(run) and track.stopping:
             self.relist()
@@ -578,14 +577,6 @@ def log_file(root: Path, pod: Json, container: str, attempt: int) -> Path:
     folder = log_directory(root, pod) / container
     folder.mkdir(parents=True, exist_ok=True)
     return folder / f"{attempt}.log"
-
-
-def _last_words(path: Path) -> str:
-    """The end of a container's output, which goes with its pod."""
-    try:
-        return path.read_text(errors="replace")[-_LAST_WORDS:].rstrip()
-    except OSError:
-        return "without a log"
 
 
 def _stop_signal(container: Json) -> int:
