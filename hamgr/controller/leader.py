@@ -102,14 +102,14 @@ class Leader:
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
         self._actions = TransitionActions(parts)
         self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standby_of)
-        self._refusals = Refusals(parts.clock)
+        self.refusals = Refusals(parts.clock)
         self._results = OperationResults(
-            *(parts, self._actions, self.waiting, self._refusals, self._standby_preference, self._history_repair),
+            *(parts, self._actions, self.waiting, self.refusals, self._standby_preference, self._history_repair),
             fenced=lambda: [record.target.node for record in fences.running],
         )
         self._start_rules = StartRules(parts, disks, self.waiting, fences)
         self._scheduling = Scheduling(
-            parts, fences, self._history_repair, self._start_rules, self._refusals, self._standby_preference
+            parts, fences, self._history_repair, self._start_rules, self.refusals, self._standby_preference
         )
         self._awaited = AwaitedResults()
         self._device_reports = DeviceReports(fences, parts.recorder, parts.now)
@@ -281,7 +281,7 @@ class Leader:
             self._executor.poke_agents([n for n, spec in agents if ENDPOINT_SLICE.name in spec.capabilities.watches])
             for name in changed:  # replicas part from a lost master while it is being fenced
                 self._executor.poke(name)
-                self._refusals.expect(self._peers.of(name))
+                self.refusals.expect(self._peers.of(name))
 
     def _judge_nodes(self) -> None:
         if self._cluster.configuration is None:
@@ -381,7 +381,7 @@ class Leader:
             return
         if run.graph.complete:
             self._forget_emptied()
-        elif self._refusals.waiting:
+        elif self.refusals.waiting:
             log.info("transition_waits", number=run.number)
         elif run.graph.failed:
             self._transitions.ask_again(f"transition {run.number} could not be completed")

@@ -69,7 +69,7 @@ class Insight:
     transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
     primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
     primitive, what is missing outside for its start. held_up: by primitive, the action that is held up and keeps it
-    from starting.
+    from starting. refused: by primitive, why its promotion was.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -79,6 +79,7 @@ class Insight:
     unwarmed: Mapping[str, str] = field(default_factory=dict)
     waiting: Mapping[str, str] = field(default_factory=dict)
     held_up: Mapping[str, str] = field(default_factory=dict)
+    refused: Mapping[str, str] = field(default_factory=dict)
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -410,6 +411,9 @@ def _unpromoted(top: ResourceStatus, insight: Insight) -> Finding | Lasting:
     if limited is not None or top.disabled:
         text = f"nothing of {top.id} is promoted: its target-role says so (`hamgr enable {top.id}`)"
         return Finding("resource-disabled", text, resource=top.id)
+    for leaf in primitives(top):  # the scheduler knows nothing of that, and each new attempt is no progress
+        if why := insight.refused.get(base_of(leaf.id)):
+            return Finding("resource-unpromoted", f"nothing of {top.id} is promoted: {why}", CRITICAL, resource=top.id)
     text = f"nothing of {top.id} is promoted: `hamgr simulate --live --why {top.id}` says why"
     found = Finding("resource-unpromoted", text, CRITICAL, resource=top.id)
     if insight.deciding or any(leaf.id in insight.under_way for leaf in primitives(top)):

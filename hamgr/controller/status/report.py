@@ -88,6 +88,7 @@ class Reporter:
         self._now = parts.now
         self._node_monitor = leader.node_monitor
         self._auditor = leader.auditor
+        self._refusals = leader.refusals
         self._held_fences = leader.held_fences
         self._leaving_nodes = leader.leaving_nodes
         self._leadership = leadership
@@ -191,6 +192,7 @@ class Reporter:
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
+            refused=self._refusals.promotions,
         )
         return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight)
 

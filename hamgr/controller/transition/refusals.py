@@ -36,7 +36,7 @@ class Refusals:
     def note(self, instance: str, task: str, why: str) -> bool:
         """Something was refused; False: for the same reason as last time."""
         self._due = self._clock() + _PAUSE_S
-        known, self._told[instance, task] = self._told.get((instance, task)), why
+        known, self._told[instance, task] = self._told.pop((instance, task), None), why  # the latest comes last
         return known != why
 
     def expect(self, peers: Iterable[Peer]) -> None:
@@ -92,6 +92,11 @@ class Refusals:
     def pending(self) -> frozenset[str]:
         """The primitives, by their configured ids, of which something was refused that is wanted still."""
         return frozenset(base_of(instance) for instance, _ in self._told)
+
+    @property
+    def promotions(self) -> dict[str, str]:
+        """By the configured id of a primitive, why a promotion that is wanted still was refused."""
+        return {base_of(instance): why for (instance, task), why in self._told.items() if task == "promote" and why}
 
     @property
     def waiting(self) -> bool:

@@ -108,6 +108,13 @@ def test_a_promotable_clone_of_which_nothing_is_promoted_is_critical_unless_some
     assert found(replace(WELL, resources=(promoted,))) == []
 
 
+def test_a_refused_promotion_says_why_and_is_critical_also_while_it_is_tried_again() -> None:
+    clone = ResourceStatus("dbs", kind="clone", promotable=True, children=(replace(DB, id="db:0", role="Unpromoted"),))
+    insight = Insight(under_way=frozenset({"db:0"}), refused={"db": "the disk of db:1 is awaited"})
+    (finding,) = found(replace(WELL, resources=(clone,)), insight)
+    assert (finding.severity, finding.text) == (CRITICAL, "nothing of dbs is promoted: the disk of db:1 is awaited")
+
+
 def test_a_master_whose_writes_wait_is_critical_and_a_replica_that_does_not_follow_a_warning() -> None:
     pair = (replace(DB, id="db:0", role="Promoted"), replace(DB, id="db:1", role="Unpromoted", nodes=("n2",)))
     nodes = (
