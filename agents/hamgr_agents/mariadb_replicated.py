@@ -488,7 +488,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
         score = self._score(ctx, record, state)
         attributes = dict(_attributes(ctx, score, state.told, state.reads))
-        may_replace = ctx.text("on_divergence") == "reseed" or "order_reseed" in ctx.meta
+        may_replace = (ctx.text("on_divergence") == "reseed" and not state.older) or "order_reseed" in ctx.meta
         saved = self._saved(ctx, state, group.terms.password) if ctx.interval_ms else None
         if saved is not None and (state.stranded or (state.apart and may_replace)):
             attributes[f"{SEED}{ctx.instance}"] = state.told

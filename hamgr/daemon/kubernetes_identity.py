@@ -62,5 +62,7 @@ def _refusal(store: Store, kube: Kube, known: str, ours: str) -> str:
     return (
         f"etcd's records below {prefix} are about another Kubernetes cluster than the one at {kube.server} (UID of "
         f"kube-system: {known} there, {ours} here): give this one a name of its own (`cluster`); if Kubernetes was set "
-        f"up anew, stop every hamgrd and run `etcdctl del --prefix {prefix}state/; etcdctl del {prefix}{KUBERNETES}`"
+        "up anew, stop every hamgrd and forget all but the cluster file and the records of sets: "
+        f"`etcdctl del {prefix}state/ {prefix}state/sets/; etcdctl del {prefix}state/sets0 {prefix}state0; "
+        f"etcdctl del {prefix}{KUBERNETES}`"
     )

@@ -18,6 +18,9 @@ from typing import Any
 from hamgr_agents.replication.gtid import Position, Writers, position
 from hamgr_agents.replication.settings import server_id
 
+LOST = "what was on record of the set was lost"
+"""Why a master that was guessed counts as alone."""
+
 
 @dataclass(frozen=True, slots=True)
 class Handover:
@@ -53,6 +56,10 @@ class SetRecord:
         has not what it has acknowledged. disk: which it has now; empty: not known, and believed."""
         return self.disks.get(number, disk) == disk or not disk
 
+    def has_had_a_part(self, number: int) -> bool:
+        """Whether an instance was ever the master or a replica, by this record."""
+        return any(number in each for each in (self.disks, self.told, self.replaced, self.armed))
+
     def is_outdated(self, *, master_follows: bool) -> bool:
         """Whether this is older than the servers, as after etcd was restored from a backup. master_follows: whether the
         master that is named here follows another instance: none does, but for the moment of its promotion, and then the
@@ -73,7 +80,7 @@ class SetRecord:
         wrote = {server: sequence for (_, server), sequence in state.last.items()}
         master = max(sorted(others), key=lambda number: wrote.get(server_id(number), 0))
         told = dict.fromkeys({replica, *others} - {master}, master)
-        return SetRecord(master, self.term + 1, frozenset(told), "what was on record of the set was lost", told=told)
+        return SetRecord(master, self.term + 1, frozenset(told), LOST, told=told)
 
     def promoted(
         self,

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from hamgr_agents.replication.gtid import Position, highest
-from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.record import LOST, SetRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,10 @@ def judge(
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
         return Refuse(told, better)
     if not lacking and not awaited and not own.trouble:
-        return Promote(f"promoted {own.name}: it has all that was acknowledged")
+        begins = "nothing is on record, so the set begins with its data"
+        return Promote(
+            f"promoted {own.name}: {begins if record.master is None else 'it has all that was acknowledged'}"
+        )
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
     if lacking:
@@ -82,6 +85,8 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     if record.master is None or record.master in heard:
         return ""
     master = missing.get(record.master, f"instance {record.master}")
+    if record.alone == LOST:  # that disk may be gone with it, and nobody else would say how to go on
+        return f"the disk of {master} is awaited, since {LOST}; if it is lost too: `hamgr switchover --accept-loss`"
     if record.alone:
         return f"the disk of {master} is awaited, which may hold the only copy of acknowledged rows ({record.alone})"
     if not record.armed:

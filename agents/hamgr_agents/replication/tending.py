@@ -91,7 +91,8 @@ class State:
     the master, why they wait; empty: they do not. stranded: it has nothing of its own and cannot get on from the
     master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
     alone: of the master, that nobody could take over from it at once. foreign: of the master, which replica
-    may acknowledge to it that is not of the set, and what to do; empty: none.
+    may acknowledge to it that is not of the set, and what to do; empty: none. older: of one that is apart, that
+    its data are from before anything was on record: it may be the master that has the wrong ones.
     """
 
     told: str = ""
@@ -104,6 +105,7 @@ class State:
     masters: Writers = field(default_factory=Writers)
     alone: bool = False
     foreign: str = ""
+    older: bool = False
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -359,7 +361,11 @@ def stop_reconnecting(login: Login, admit: Admit) -> None:
 def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
     master = group.names.get(record.master or 0, "the master")
     told = f"kept out: it has transactions that {master} never had, up to {apart}"
-    return State(told, "it has diverged from the master", broken=True, apart=apart, masters=masters)
+    older = not record.has_had_a_part(group.me)
+    if older:
+        ways = "`hamgr switchover --accept-loss` if they are the right ones, else `hamgr reseed`"
+        told += f"; its data are older than the set's record: {ways}"
+    return State(told, "it has diverged from the master", broken=True, apart=apart, masters=masters, older=older)
 
 
 def _ends_here(group: Group, master: int, now: Replication | None, since: Since) -> str:

@@ -139,7 +139,7 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     if not running:
         raise Refusal(f"{resource} does not run, so it cannot be restarted: `hamgr why {resource}`", Exit.ERROR)
     if (master := _untended(running)) is not None:
-        advice = f"mend that first; `hamgr disable {resource}` and `enable` restart all instances at once"
+        advice = f"mend that first. Only if the servers need new certificates: `hamgr disable {resource}`, `enable`"
         raise _refusal(master, "have a replica follow it again", advice)
     for peer in running:
         parts.cluster_state.set_state(history.outdated(parts.cluster_state.state(peer.node), peer.instance))

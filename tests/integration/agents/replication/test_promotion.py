@@ -207,7 +207,7 @@ def test_a_set_whose_record_is_lost_goes_on_from_its_master(databases: Databases
     made.gone = set(range(1, count))
     made.databases[0].start()
     for _ in range(2):
-        with pytest.raises(Refused, match=r"db:1 is awaited"):
+        with pytest.raises(Refused, match="db:1 is awaited"):
             made.promote(0)
     for each in made.databases[1:]:
         each.start()
@@ -218,6 +218,18 @@ def test_a_set_whose_record_is_lost_goes_on_from_its_master(databases: Databases
     made.promote(master)
     made.settle()
     wait_until(lambda: all(each.ids() >= ROWS for each in made.databases))
+
+
+def test_data_from_before_the_record_may_be_the_right_ones_and_can_be_gone_back_to(databases: Databases) -> None:
+    """Instance 0 has lost its disk as well as the set its record: it was promoted, as in a new set."""
+    made = with_its_record_lost(databases, 2)
+    made.databases[1].sql("SET GLOBAL read_only = 1")
+    made.databases[0].sql("RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''")
+    assert "the set begins with its data" in made.promote(0).reason
+    state = made.tend(1)
+    assert (state.older, "--accept-loss" in state.told) == (True, True)
+    made.shared.update(lambda _: made.record.following(1).to_json())
+    assert not made.tend(1).older
 
 
 def test_nobody_is_promoted_beside_a_master_of_which_nothing_is_on_record(databases: Databases) -> None:
