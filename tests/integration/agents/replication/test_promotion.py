@@ -220,12 +220,14 @@ def test_a_set_whose_record_is_lost_goes_on_from_its_master(databases: Databases
     wait_until(lambda: all(each.ids() >= ROWS for each in made.databases))
 
 
-def test_data_from_before_the_record_may_be_the_right_ones_and_can_be_gone_back_to(databases: Databases) -> None:
+def test_data_from_before_the_record_may_be_the_right_ones(databases: Databases) -> None:
     """Instance 0 has lost its disk as well as the set its record: it was promoted, as in a new set."""
     made = with_its_record_lost(databases, 2)
     made.databases[1].sql("SET GLOBAL read_only = 1")
     made.databases[0].sql("RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''")
+    made.gone = {1}  # it is started only after that
     assert "the set begins with its data" in made.promote(0).reason
+    made.gone = set()
     state = made.tend(1)
     assert (state.older, "--accept-loss" in state.told) == (True, True)
     made.shared.update(lambda _: made.record.following(1).to_json())
