@@ -195,7 +195,7 @@ class MariaDbAgent(PodAgent):
         except Lingers as error:  # our last session, or the last leader's, still waits for its own row
             return _hung(login, where, f"{hung}: {error}", overdue=error.for_s >= bound)
         except pymysql.MySQLError as error:
-            if _code_and_text(error)[0] == _LOST and "timed out" in str(error):
+            if code_of(error) == _LOST and "timed out" in str(error):
                 return _hung(login, where, hung)
             return _judge_write(error, where)
         except OSError as error:
@@ -287,12 +287,12 @@ def _write_row(session: Session) -> None:
         session.run(_FOR_US_ALONE)
     except pymysql.MySQLError as error:
         acknowledged = session.rows("SHOW VARIABLES LIKE 'rpl_semi_sync_master_enabled'")
-        if _code_and_text(error)[0] != _NOT_ALLOWED or [value for _, value in acknowledged] == ["ON"]:
+        if code_of(error) != _NOT_ALLOWED or [value for _, value in acknowledged] == ["ON"]:
             raise
     try:
         session.run(_WRITE)
     except pymysql.MySQLError as error:
-        if _code_and_text(error)[0] not in (_NO_DATABASE, _NO_TABLE):
+        if code_of(error) not in (_NO_DATABASE, _NO_TABLE):
             raise
         for statement in (*_PREPARE, _WRITE):
             session.run(statement)

@@ -94,6 +94,11 @@ class Peer:
         """How gladly it would be promoted; 0 without a promotion score."""
         return _score(self.instance, self.attributes)
 
+    @property
+    def untended(self) -> str:
+        """Of the promoted instance, why its agent cannot look after it; empty: it can, or this is another one."""
+        return self.attributes.get(f"{UNTENDED}{self.instance}", "") if self.role == PROMOTED and not self.lost else ""
+
 
 class SharedRecord(Protocol):
     """What all instances of a clone have on record together. One object serves one action.

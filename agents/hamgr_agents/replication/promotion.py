@@ -72,9 +72,9 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
-            if record.master is None and not accepted_by and (why := why_unfit(session)):
-                raise Refused(f"no set begins: {why}")
             if record.master is None and not accepted_by:
+                if why := why_unfit(session):
+                    raise Refused(f"no set begins: {why}")
                 _refuse_as_former_replica(group, look(session))
             if master == group.me:
                 if not accepted_by:

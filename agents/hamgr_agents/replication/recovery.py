@@ -67,10 +67,9 @@ def judge(
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
         return Refuse(told, better)
     if not lacking and not awaited and not own.trouble:
-        begins = "nothing is on record, so the set begins with its data"
-        return Promote(
-            f"promoted {own.name}: {begins if record.master is None else 'it has all that was acknowledged'}"
-        )
+        if record.master is None:
+            return Promote(f"promoted {own.name}: nothing is on record, so the set begins with its data")
+        return Promote(f"promoted {own.name}: it has all that was acknowledged")
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
     if lacking:

@@ -146,15 +146,16 @@ def _foreign(group: Group, record: SetRecord, session: Session, since: Since) ->
     """As `State.foreign`."""
     numbers = {server_id(number): number for number in (*group.names, *record.armed)}
     ours = {(its_id, report_host(number)) for its_id, number in numbers.items()}
+    hosts = replica_hosts(session)
     doubles = [
         f"the replica at {host} is not of the set and has the server_id of {group.name(numbers[its_id])}, so the two "
         "drop each other and none of the set's would be promoted: give it a server_id above clone-max"
-        for its_id, host in replica_hosts(session)
+        for its_id, host in hosts
         if its_id in numbers and (its_id, host) not in ours
     ]
     if double := since.lately(f"a double at {group.names[group.me]}", min(doubles, default=""), _TURNS_S):
         return double
-    if not has_foreign_replica(session, ours):
+    if not has_foreign_replica(session, ours, hosts):
         return ""
     return (
         "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "

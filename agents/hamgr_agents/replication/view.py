@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -123,18 +123,20 @@ def replica_hosts(session: Session) -> list[tuple[int, str]]:
     return [(int(row[0]), _text(row[1])) for row in session.rows("SHOW SLAVE HOSTS")]
 
 
-def has_foreign_replica(session: Session, known: Collection[tuple[int, str]]) -> bool:
-    """Whether a replica acknowledges to this server that is none of these. known: as `replica_hosts`.
+def has_foreign_replica(session: Session, known: Collection[tuple[int, str]], hosts: Iterable[tuple[int, str]]) -> bool:
+    """Whether a replica acknowledges to this server that is none of those known. hosts: `replica_hosts`, just read.
 
     The server tells how many acknowledge, and not who. Ours are counted before and after: one may come or go meanwhile.
     """
 
-    def ours() -> int:
-        return sum(each in known for each in replica_hosts(session))
+    def ours(found: Iterable[tuple[int, str]]) -> int:
+        return sum(each in known for each in found)
 
-    before = ours()
+    before = ours(hosts)
     acknowledging = int(session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'")[0][1])
-    return acknowledging > before and min(acknowledging, int(session.one(_READERS))) > max(before, ours())
+    if acknowledging <= before:
+        return False
+    return min(acknowledging, int(session.one(_READERS))) > max(before, ours(replica_hosts(session)))
 
 
 def still_receives(session: Session, master: str, port: int, within_s: float = 2 * HEARTBEAT_S) -> bool:

@@ -15,7 +15,7 @@ from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.overrides import Order, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, UNTENDED, Peer, is_in_step
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step
 
 
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
@@ -162,11 +162,9 @@ def refuse_while_untended(parts: Parts, node: str, resource: str = "") -> None:
 
 def _untended(peers: Sequence[Peer]) -> Peer | None:
     """The master, if its agent cannot look after it."""
-    masters = (peer for peer in peers if peer.role == PROMOTED and not peer.lost)
-    return next((peer for peer in masters if peer.attributes.get(f"{UNTENDED}{peer.instance}")), None)
+    return next((peer for peer in peers if peer.untended), None)
 
 
 def _refusal(master: Peer, risk: str, advice: str) -> Refusal:
-    why = master.attributes[f"{UNTENDED}{master.instance}"]
-    text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {why}"
+    text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {master.untended}"
     return Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)

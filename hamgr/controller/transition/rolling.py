@@ -19,7 +19,7 @@ from hamgr.cib.model import Cib, NodeState, OpRecord
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import Configured
-from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, UNTENDED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -62,10 +62,9 @@ def turn(
         return Turn(able, leaves, "an instance is promoted before others are restarted" if able else "")
     if len(running) < 2 and not missing:
         return Turn()
-    if promoted is not None and promoted.attributes.get(f"{UNTENDED}{promoted.instance}"):  # nobody would follow again
-        return Turn(
-            frozenset(restarting), why=f"no instance is restarted until hamgr can look after {promoted.instance}"
-        )
+    if promoted is not None and promoted.untended:  # nobody would follow again
+        why = f"no instance is restarted until hamgr can look after {promoted.instance}"
+        return Turn(frozenset(restarting), why=why)
     replicas = sorted(peer.number for peer in running if peer.role == UNPROMOTED)
     behind = {peer.number for peer in running if peer.role == UNPROMOTED and not _is_relied_on(peer)} | set(missing)
     first = min((n for n in replicas if n in restarting), key=lambda n: (n not in behind, n), default=None)
