@@ -28,7 +28,18 @@ from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
-from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, AtWork, Lingers, Login, Session, code_of, is_silence, writing
+from hamgr_agents.sql import (
+    STARVING,
+    UNACKNOWLEDGED,
+    AtWork,
+    Lingers,
+    Login,
+    Session,
+    code_of,
+    is_silence,
+    said,
+    writing,
+)
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -139,14 +150,14 @@ class MariaDbAgent(PodAgent):
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
                 attributes = self.attributes(ctx, session, pod) if ctx.interval_ms else {}
         except (pymysql.MySQLError, OSError) as error:
-            code, said = _code_and_text(error)
+            code, text = code_of(error), said(error)
             if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
                 told = "has no connection left (max_connections): it takes no new clients, and its disk is not watched"
                 return Answer(degraded=f"{where} {told}", heard=True)
-            if not (is_silence(error) or code in _AILING or _BROKEN.search(said)):
-                why = f"hamgr cannot ask {where}: {_sentence(unread) if unread else said}"
+            if not (is_silence(error) or code in _AILING or _BROKEN.search(text)):
+                why = f"hamgr cannot ask {where}: {_sentence(unread) if unread else text}"
                 return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
-            return Answer(trouble=f"{where} does not answer: {said}", heard=not is_silence(error))
+            return Answer(trouble=f"{where} does not answer: {text}", heard=not is_silence(error))
         return replace(self._write(ctx, login, where) if writes else _WELL, attributes=attributes)
 
     def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
@@ -252,7 +263,7 @@ def _hung(login: Login, where: str, told: str, *, overdue: bool = True) -> Answe
         session = Session(login)
     except (pymysql.MySQLError, OSError) as error:
         if is_silence(error):  # it may be the way to it that hangs
-            return Answer(trouble=f"{where} does not answer: {_code_and_text(error)[1]}")
+            return Answer(trouble=f"{where} does not answer: {said(error)}")
         return verdict
     starving = 0
     with session, suppress(pymysql.MySQLError, OSError):
@@ -264,19 +275,15 @@ def _hung(login: Login, where: str, told: str, *, overdue: bool = True) -> Answe
 
 def _judge_write(error: Exception, where: str) -> Answer:
     """What the failure of a write says, of a server that answers queries: by itself nothing against it."""
-    code, said = _code_and_text(error)
+    code, text = code_of(error), said(error)
     if is_silence(error):
-        return Answer(trouble=f"{where} does not answer: {said}")
-    if code in _FULL_CODES or _FULL.search(said):
-        return Answer(degraded=f"{where} cannot write, since its disk is full: {said}", heard=True)
-    if _BROKEN.search(said):
-        return Answer(broken=f"{where} cannot write to its disk: {said}", heard=True)
-    why = f"{where} did not write hamgr's row: {said}"
+        return Answer(trouble=f"{where} does not answer: {text}")
+    if code in _FULL_CODES or _FULL.search(text):
+        return Answer(degraded=f"{where} cannot write, since its disk is full: {text}", heard=True)
+    if _BROKEN.search(text):
+        return Answer(broken=f"{where} cannot write to its disk: {text}", heard=True)
+    why = f"{where} did not write hamgr's row: {text}"
     return Answer(remark=why, heard=True, unprobed=None if code in _PASSING else f"{why}; {_LET_IT_WRITE}")
-
-
-def _code_and_text(error: Exception) -> tuple[int, str]:
-    return code_of(error), str(error.args[-1]) if error.args else type(error).__name__
 
 
 def _write_row(session: Session) -> None:

@@ -54,7 +54,7 @@ from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
-from hamgr_agents.replication.group import Away, Group, NoPod, Terms, said
+from hamgr_agents.replication.group import Away, Group, NoPod, Terms
 from hamgr_agents.replication.instance_pod import (
     CERTIFICATES,
     NOBODY,
@@ -76,7 +76,16 @@ from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entr
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import Seen, look, still_receives
-from hamgr_agents.sql import Login, Session, authorities, end_late_session, is_not_allowed, is_refused_login, writing
+from hamgr_agents.sql import (
+    Login,
+    Session,
+    authorities,
+    end_late_session,
+    is_not_allowed,
+    is_refused_login,
+    said,
+    writing,
+)
 
 _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way

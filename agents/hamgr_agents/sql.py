@@ -67,6 +67,11 @@ def code_of(error: Exception) -> int:
     return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
+def said(error: Exception) -> str:
+    """An error's own words, without its code."""
+    return str(error.args[-1]) if error.args else type(error).__name__
+
+
 _WITHOUT_TLS: set[tuple[str, int]] = set()  # servers that have said that they have none
 
 

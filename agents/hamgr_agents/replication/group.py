@@ -138,11 +138,6 @@ def each_at_once(work: Callable[[int], T], numbers: list[int]) -> dict[int, T | 
         return dict(zip(numbers, pool.map(attempt, numbers), strict=True))
 
 
-def said(error: Exception) -> str:
-    """An error's own words, without its code."""
-    return str(error.args[-1]) if error.args else type(error).__name__
-
-
 def left(until: float) -> float:
     """Seconds until then on the monotonic clock, never negative."""
     return max(until - time.monotonic(), 0.0)

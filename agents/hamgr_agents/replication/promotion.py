@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from hamgr_agents.replication.accounts import keep_replica_account
-from hamgr_agents.replication.group import Away, Group, each_at_once, left, said
+from hamgr_agents.replication.group import Away, Group, each_at_once, left
 from hamgr_agents.replication.gtid import Position, highest
 from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.recovery import Heard, Promote, judge
@@ -28,7 +28,7 @@ from hamgr_agents.replication.steps import (
     why_unfit,
 )
 from hamgr_agents.replication.view import Seen, look, replication
-from hamgr_agents.sql import Session, end_late_session, is_silence, writing
+from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
 
 _SLICE_S = 0.5
 _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tried

@@ -9,7 +9,7 @@ from math import inf
 
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
-from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, said
+from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.settings import report_host, server_id
@@ -26,7 +26,7 @@ from hamgr_agents.replication.steps import (
     unacknowledged,
 )
 from hamgr_agents.replication.view import Replication, Seen, has_foreign_replica, look, replica_hosts, replication
-from hamgr_agents.sql import Admit, Login, Session, writing
+from hamgr_agents.sql import Admit, Login, Session, said, writing
 
 TURN_S = 1.0  # for which another action on the same server is waited for
 _STEPS = 4  # of one turn
