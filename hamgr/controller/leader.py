@@ -117,7 +117,14 @@ class Leader:
         self.fence_orders = FenceOrders(
             parts, fences, targets, self._in_flight, self._standby_preference.prefer_standby
         )
-        self._fence_progress = FenceProgress(parts, fences, fence_results, self._in_flight, self.node_monitor.note_down)
+        self._fence_progress = FenceProgress(
+            parts,
+            fences,
+            fence_results,
+            self._in_flight,
+            self.node_monitor.note_down,
+            self._standby_preference.forget_standbys,
+        )
         self.fences.note_change(parts.now())
 
     # --- events ------------------------------------------------------------------------------------------------------
@@ -306,6 +313,9 @@ class Leader:
             self._in_flight.give_up(node)
         elif now in UP:
             self._cluster_state.update(node, history.member_up)
+            if before is MembershipState.LOST:  # and was not fenced: what serves there is not to be drawn away
+                for resource in running_on(self._cluster.cib(), node, int(self._now())):
+                    self._standby_preference.forget_standbys(resource)
         if {before, now} != UP:
             self._transitions.reschedule(f"node {node} is {BECAME.get(now, now)}")
 

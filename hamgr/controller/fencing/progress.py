@@ -29,8 +29,9 @@ class FenceProgress:
         results: FenceResults,
         in_flight: InFlight,
         note_down: Callable[[str], None],
+        note_spared: Callable[[str], None],
     ) -> None:
-        """note_down: hears of each node that was fenced."""
+        """note_down: hears of each node that was fenced. note_spared: of each resource whose pod's fence has failed."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -39,6 +40,7 @@ class FenceProgress:
         self._results = results
         self._in_flight = in_flight
         self._note_down = note_down
+        self._note_spared = note_spared
 
     def take(self, record: FenceRecord) -> None:
         """Take a fence's progress; a node that was fenced is down with nothing on it."""
@@ -53,6 +55,9 @@ class FenceProgress:
         waiting = () if run is None or ended.pods_of is not None else run.fences_of(ended.node)
         if ended.succeeded:
             self._apply(ended, detached=Phase.DETACH in spec_of(record).phases)
+        else:
+            for resource in ended.pods_of or ():
+                self._note_spared(resource)
         for action_id in waiting:
             assert run is not None
             (run.graph.confirm if ended.succeeded else run.graph.fail)(action_id)

@@ -6,8 +6,10 @@ import pytest
 from fixtures.leader_world import FILE, NODES, World
 
 from hamgr.cib.history import set_attributes
+from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.placement.preference_rule import mark
 from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.fencer.reasons import reason
 
 
 def settled(standby: str = "") -> tuple[World, str]:
@@ -121,3 +123,34 @@ def test_what_is_lost_with_its_node_goes_to_its_standby_though_it_has_crashed_th
     world.lose(node)
     world.settle()
     assert world.where("db") == [standby]
+
+
+@pytest.mark.parametrize("which", [0, 1])
+@pytest.mark.parametrize("fence", ["held", "failed"])
+def test_a_node_that_is_back_unfenced_keeps_what_serves_there(which: int, fence: str) -> None:
+    world, node = World.serving()
+    standby = [name for name in NODES if name != node][which]
+    world.standby_of = lambda resource: standby if resource == "db" else ""
+    if fence == "held":
+        world.waiting_s[node] = world.time + 600
+    world.lose(node)
+    for _ in range(3):
+        world.advance()
+    if fence == "failed":
+        (record,) = world.fencer.running.values()
+        world.waiting_s[node] = world.time + 600
+        world.fenced(record, succeeded=False)
+        world.advance()
+    world.join(node)
+    world.settle()
+    assert world.where("db") == [node]
+
+
+def test_a_pod_whose_fence_has_failed_stays_where_it_serves() -> None:
+    world, node = settled("elsewhere")
+    target = PodTarget("default", f"db-{node}", "db", node)
+    record = world.leader.fence_orders.fence_pod(target, reason("operator", user="anna"), "anna")
+    world.advance()
+    world.fenced(record, succeeded=False)
+    world.settle()
+    assert world.where("db") == [node]
