@@ -43,6 +43,12 @@ def _address(text: str) -> str:
     return text
 
 
+def _own_address(text: str) -> str:
+    if _address(text).rpartition(":")[0].strip("[]") in ("0.0.0.0", "::"):
+        raise wrong(f"'{text}': the other members are told to send there; write this node's address, or leave it out")
+    return text
+
+
 def _silence(text: str) -> str:
     if duration_ms(text) < 1000:
         raise wrong(f"'{text}': a member that is only slow can be silent for a second; write 1s or more")
@@ -192,7 +198,7 @@ class HeartbeatsSection(DaemonSection):
 
     enabled: bool = True
     """Whether this node takes part; the others need to reach its port by UDP and TCP."""
-    listen: Annotated[str, AfterValidator(_address)] | None = None
+    listen: Annotated[str, AfterValidator(_own_address)] | None = None
     """Where heartbeats are taken, as in 10.0.0.11:9434. Default: the node's own address, port 9434."""
     silence: Annotated[Duration, AfterValidator(_silence)] = "1500ms"
     """A member that most members have not heard for so long is lost, if nothing answers there."""

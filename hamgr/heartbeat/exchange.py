@@ -24,13 +24,17 @@ _PACKET = 4096
 _BUFFER = 1 << 20
 _BACKLOG = 64
 _PAUSE_S = 1.0
+_LAST_PORT = 65535
+_READS_S = 0.1  # of a round, for what has arrived: a flood must not keep our own heartbeats from being sent
 
 log = structlog.get_logger(__name__)
 
 
 def endpoint(address: str) -> tuple[str, int]:
-    """HOST:PORT in its parts."""
+    """HOST:PORT in its parts. Raises ValueError."""
     host, _, port = address.rpartition(":")
+    if not (host.isascii() and host.isprintable() and 0 <= int(port) <= _LAST_PORT):
+        raise ValueError(f"{address!r} is no address")
     return host.strip("[]"), int(port)
 
 
@@ -113,8 +117,8 @@ class Exchange:
         self._on_listened()
 
     def _receive(self, now: float) -> None:
-        key = self._key()
-        while True:
+        key, until = self._key(), time.monotonic() + _READS_S
+        while time.monotonic() < until:
             try:
                 packet = self._sockets.udp.recv(_PACKET)
             except BlockingIOError:

@@ -92,3 +92,13 @@ def test_odd_packets_end_nothing(member) -> None:
     second.hearing.introduce([("n1", first.address)])
     second.exchange.start()
     wait_until(lambda: first.hears("n2"))
+
+
+@pytest.mark.parametrize("odd", ["127.0.0.1:99999", "a\0b:1", "ä" * 70 + ":1", "nowhere"])
+def test_an_odd_address_of_one_member_costs_the_others_no_heartbeat(member, odd: str) -> None:
+    first, second = member("n1"), member("n2")
+    second.hearing.introduce([("n0", odd), ("n1", first.address)])
+    first.exchange.start()
+    second.exchange.start()
+    wait_until(lambda: first.hears("n2"))
+    assert ask(odd, KEY, first.hearing, 0.2) is Heard.SILENCE

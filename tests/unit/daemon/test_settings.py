@@ -69,6 +69,7 @@ def test_files_are_meant_from_beside_the_settings(tmp_path):
         ("cluster: c\netcd: {endpoint: [x]}\n", "etcd.endpoint: there is no such key (did you mean 'endpoints'?)"),
         (MINIMAL + "log: {level: loud}\n", "log.level: 'loud' is not allowed here; allowed: debug, error, info"),
         (MINIMAL + "metrics: {listen: here}\n", "metrics.listen: 'here' is no address to listen on"),
+        (MINIMAL + "heartbeats: {listen: '0.0.0.0:9434'}\n", "write this node's address"),
         (MINIMAL + "times: {member-ttl: 1500ms}\n", "times.member-ttl: '1500ms': etcd's leases last whole seconds"),
         (MINIMAL + "times: {settle: soon}\n", "times.settle: 'soon' is not a duration"),
         (MINIMAL + "configuration: {from-config-map: shop}\n", "'shop' names no ConfigMap: write NAMESPACE/NAME"),
