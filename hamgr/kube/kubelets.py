@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Any
 
@@ -48,11 +48,12 @@ class Contact:
     """What is known of one kubelet.
 
     silent_for_s: for how long each dial has met silence; None: the last one has not, or no dial ever got through, so
-    that something else may be in the way (a firewall between it and us).
+    that something else may be in the way (a firewall between it and us). age_s: since the last dial has ended.
     """
 
     answers: bool
     silent_for_s: float | None = None
+    age_s: float = field(default=0.0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +85,7 @@ class Kubelets:
         if known.heard is None:
             return None
         since = known.silent_since if known.reached else None
-        return Contact(known.heard is Heard.ANSWER, None if since is None else now - since)
+        return Contact(known.heard is Heard.ANSWER, None if since is None else now - since, now - known.heard_at)
 
     def get_to_know(self, node: Mapping[str, Any]) -> None:
         """Have a kubelet asked that is well, once in a while, so that its silence means something later on."""

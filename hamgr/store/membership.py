@@ -110,14 +110,19 @@ def members_of(snapshot: Snapshot) -> dict[str, MemberInfo]:
     found = {}
     for key, entry in snapshot.entries.items():
         if key.startswith(MEMBERS):
+            node = key.removeprefix(MEMBERS)
             try:
-                found[key.removeprefix(MEMBERS)] = MemberInfo.from_json(entry.value)
+                found[node] = MemberInfo.from_json(entry.value)
             except ValueError:
                 log.warning("member_entry_malformed", key=key)
                 if entry.lease:
-                    node = key.removeprefix(MEMBERS)
-                    found[node] = MemberInfo(node, "", id="", pid=0, process="", since=0.0)
+                    found[node] = unknown_member(node)
     return found
+
+
+def unknown_member(node: str) -> MemberInfo:
+    """Stands for an entry that cannot be read and hangs on a lease."""
+    return MemberInfo(node, "", id="", pid=0, process="", since=0.0)
 
 
 def renews(store: Store, node: str, budget_s: float = 1.0) -> bool:

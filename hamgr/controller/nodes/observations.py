@@ -18,7 +18,7 @@ from hamgr.kube.host import HostView
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
 from hamgr.kube.objects import LEASE, NODE
-from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of
+from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of, unknown_member
 from hamgr.store.values import Change, Snapshot
 
 _HEARD_FOR_S = 5.0  # an answer that is older says nothing any more
@@ -94,6 +94,8 @@ class NodeObservations:
                 info = MemberInfo.from_json(change.value)
             except ValueError as error:
                 log.warning("member_entry_malformed", key=change.key, error=str(error))
+                if change.entry.lease:
+                    self.members.setdefault(node, unknown_member(node))
                 continue
             self.members[node] = info
             before = self._last_boot.get(node, info.boot_id)
@@ -260,6 +262,14 @@ class NodeObservations:
                 contact = self._kubelets.look(obj)
             else:
                 self._kubelets.get_to_know(obj)
+        lost_for_s = self.lost_for_s(node)
+        if (
+            suspect
+            and contact is not None
+            and lost_for_s is not None
+            and contact.age_s > lost_for_s + _KUBELET_ANSWERS_S
+        ):
+            contact = None  # of the dial of each minute, which may have come just before a crash
         unreachable = obj is None or (contact is not None and contact.silent_for_s is not None)
         unknown = obj is not None and kube_nodes.condition(obj, "Ready").get("status") == "Unknown"
         return NodeView(
@@ -270,7 +280,7 @@ class NodeObservations:
             and obj is not None
             and self._kubelets is not None
             and contact is None
-            and (self.lost_for_s(node) or 0.0) < _KUBELET_ANSWERS_S,
+            and (lost_for_s or 0.0) < _KUBELET_ANSWERS_S,
             left=node in self._goodbyes,
             cleared=cleared,
             ready=None if obj is None else bool(kube_nodes.ready(obj)),

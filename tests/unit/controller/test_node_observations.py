@@ -6,6 +6,8 @@ from dataclasses import replace
 from types import MappingProxyType, SimpleNamespace
 from typing import Any
 
+import pytest
+
 from hamgr.controller.nodes.membership import Limits, MembershipState, judge
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.heartbeat.hearing import Hearing
@@ -273,3 +275,22 @@ def test_nor_is_the_first_of_them_that_an_impatient_kubernetes_gives_up_also_wit
     assert judge(MembershipState.MEMBER, replace(view, answers=True), Limits()) is MembershipState.KUBELET
     assert judge(MembershipState.KUBELET, replace(view, answers=True), Limits()) is MembershipState.KUBELET
     assert judge(MembershipState.KUBELET, view, Limits()) is MembershipState.LOST
+
+
+@pytest.mark.parametrize(("age_s", "standing"), [(0.2, MembershipState.KUBELET), (4.6, MembershipState.MEMBER)])
+def test_a_kubelets_answer_from_before_a_crash_is_no_sign_of_life(age_s: float, standing: MembershipState) -> None:
+    node = {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
+    cache: Any = SimpleNamespace(get=lambda *_: node, seen_for_s=lambda _kind: 600.0)
+    ages: Any = SimpleNamespace(age_s=lambda _node: 4.6)
+    kubelets: Any = SimpleNamespace(look=lambda _node: Contact(True, age_s=age_s))
+    seen = NodeObservations(NOBODY, cache, ages, lambda: 100.0, kubelets=kubelets)
+    assert judge(MembershipState.MEMBER, seen.of("n1", was_member=True), Limits()) is standing
+
+
+@pytest.mark.parametrize("lease", [0, 7])
+def test_an_entry_that_cannot_be_read_is_the_same_to_a_watch_as_to_a_new_leader(lease: int) -> None:
+    entry = Entry({"node": "n1", "boot_id": 5}, 2, 2, lease=lease)
+    watching = NodeObservations(NOBODY, None, None)
+    watching.note([Change("members/n1", entry)])
+    new = NodeObservations(Snapshot("members/", 2, {"members/n1": entry}), None, None)
+    assert list(watching.members) == list(new.members) == (["n1"] if lease else [])
