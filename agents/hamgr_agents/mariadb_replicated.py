@@ -166,10 +166,12 @@ class _Known:
 
 @dataclass(frozen=True, slots=True)
 class _Refusal:
-    """That an instance was not promoted, in favor of the instance ``better``. until: on the context's clock."""
+    """That an instance was not promoted, in favor of the instance ``better``. until: on the context's clock.
+    by_order: though an operator had accepted a loss."""
 
     better: int
     until: float
+    by_order: bool = False
 
 
 class ReplicatedMariaDbAgent(MariaDbAgent):
@@ -577,7 +579,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Whether another instance is to be promoted in this one's place: one that has since gone is no better."""
         with self._guard:
             refusal = self._refused.get(ctx.instance)
-        if refusal is None:
+        if refusal is None or ("order_accept_loss" in ctx.meta and not refusal.by_order):
             return False
         lost = any(peer.lost for peer in ctx.peers if peer.number == refusal.better)
         if refusal.until > ctx.clock() and not lost and any(self._running(ctx, refusal.better)):
@@ -603,7 +605,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if error.better is None:
                 return waiting(str(error))
             with self._guard:
-                self._refused[ctx.instance] = _Refusal(error.better, ctx.clock() + _REFUSED_S)
+                self._refused[ctx.instance] = _Refusal(error.better, ctx.clock() + _REFUSED_S, bool(accepted_by))
             scores = promotion_score(ctx.instance, _NEVER)
             return ActionResult(Ocf.ERR_GENERIC, str(error), attributes=scores, waiting=True)
         except NotYet as error:

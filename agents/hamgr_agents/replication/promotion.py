@@ -11,8 +11,9 @@ from dataclasses import dataclass, replace
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
 from hamgr_agents.replication.gtid import Position, highest
-from hamgr_agents.replication.record import Handover, SetRecord
+from hamgr_agents.replication.record import LOST, Handover, SetRecord
 from hamgr_agents.replication.recovery import Heard, Promote, judge
+from hamgr_agents.replication.settings import ACCOUNTS
 from hamgr_agents.replication.steps import (
     NotYet,
     Unapplied,
@@ -35,6 +36,7 @@ _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tri
 _TURN_S = 5.0
 _PAUSE_S = 0.02
 _OLDER = "the record of the set is older than its servers"
+_UNRELATED = "its data have another history than the master's"
 _FORMER = -1  # stands for a master whose disk was replaced by another one: it will not come back
 
 
@@ -76,6 +78,8 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
                 if why := why_unfit(session):
                     raise Refused(f"no set begins: {why}")
                 _refuse_as_former_replica(group, look(session))
+            if record.is_guess and master is not None and not accepted_by:
+                _hear_all(group)
             if master == group.me:
                 if not accepted_by:
                     _compare(group, record, look(session))
@@ -87,14 +91,26 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
 
 def _refuse_as_former_replica(group: Group, own: Seen) -> None:
     """With nothing on record: raises Refused where this instance has followed another one of the set, which may have
-    more. That goes on record, since no other instance is started while the set seems to have no data."""
+    more. That goes on record, since no other instance is started while the set seems to have no data.
+
+    The account may be that of another name of the cluster, which is one of the ways to have nothing on record."""
     others = group.names.keys() - {group.me}
-    if own.replication is None or own.replication.account != group.terms.account or not others:
+    account = "" if own.replication is None else own.replication.account
+    if not others or not (account == group.terms.account or account.startswith(ACCOUNTS)):
         return
     record = group.update(lambda now: now.guessed(group.me, others, own.state) if now.master is None else now)
     assert record.master is not None
     told = f"nothing was on record of the set, and {group.names[group.me]} has followed another instance"
     raise Refused(f"{told}: {group.name(record.master)} is awaited")
+
+
+def _hear_all(group: Group) -> None:
+    """Raises Refused unless each instance answers: while the master is a guess, any of them may be the real one."""
+    found = each_at_once(group.look_at, [number for number in group.others() if number not in group.lost])
+    absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
+    if absent:
+        told = f"{group.names[group.me]} is not promoted: {absent[0]} is awaited, since {LOST}"
+        raise Refused(f"{told}; if its disk is lost too: `hamgr switchover --accept-loss`")
 
 
 def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
@@ -164,9 +180,15 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     # Nobody has asked for a master that was only restarted to be replaced.
     in_s = _ALONE_S if handover is None else handover.until - time.time()
     until = min(until, time.monotonic() + in_s)
-    has_all = False
+    has_all, own = False, look(session)
+    if group.me in record.unrelated or _have_parted(own, seen):
+        if not accepted_by:
+            told = f"{name} and {old} each have transactions that the other never had"
+            raise Refused(f"{told}: `hamgr switchover --accept-loss` goes on with those of {name}", master)
+        _become_master(group, session, own)
+        lost = f"what only {old} has"
+        return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
     if record.is_outdated(master_follows=seen.replication is not None):
-        own = look(session)
         if own.replication is not None:
             raise Refused(f"{name} and {old} have both followed another instance, which is awaited: {_OLDER}")
         has_all = not seen.state.beyond(own.state)  # what it has written itself, it need not wait for
@@ -190,6 +212,12 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if apart:
         return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
+
+
+def _have_parted(own: Seen, master: Seen) -> bool:
+    """Whether each has what the other has not, and nothing is on its way: no waiting brings them together."""
+    receives = own.replication is not None and (own.replication.io != "No" or own.has() != own.applied)
+    return not receives and bool(own.state.beyond(master.state) and master.state.beyond(own.state))
 
 
 def _written_by(group: Group, master: int, before: Position) -> Position:
@@ -286,6 +314,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         apply_without_waiting(session)
     if number in record.armed and (seen.replication is None or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
+    if number in record.unrelated:
+        return Heard(group.names[number], Position(), _UNRELATED)
     if apart := record.astray(number, seen.state):
         return Heard(
             group.names[number], Position(), f"it has transactions that the set went on without, up to {apart}"
@@ -296,6 +326,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
 
 
 def _why_not(seen: Seen, record: SetRecord, number: int) -> str:
+    if number in record.unrelated:
+        return _UNRELATED
     if seen.replication is not None and seen.replication.broken:
         return f"its replication is broken: {seen.replication.trouble}"
     return seen.why_no_copy(had_filter=number in record.incomplete)

@@ -20,6 +20,10 @@ from hamgr_agents.replication.settings import server_id
 
 LOST = "what was on record of the set was lost"
 """Why a master that was guessed counts as alone."""
+_UNSEEN = "?"  # for the order by which a copy was made, until somebody has looked
+
+Copies = Mapping[int, tuple[str, str]]
+"""For each instance, which copy of the data is meant: its disk, and by which order it was made."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,8 +52,9 @@ class SetRecord:
     told: Mapping[int, int] = field(default_factory=dict)  # whom each replica was last told to follow
     anew: bool = False  # all disks of the set were deleted: the master begins with what its new one has
     disabled_events: frozenset[str] = frozenset()  # which only a master can tell from the others
-    incomplete: Mapping[int, tuple[str, str]] = field(default_factory=dict)  # who was seen to leave rows out, and of
-    # which copy of the data: its disk, and by which order it was made
+    incomplete: Copies = field(default_factory=dict)  # who was seen to leave rows out
+    unrelated: Copies = field(default_factory=dict)  # whose data have another history than the master's: both may
+    # have been written under one server_id, and then their GTIDs tell so only until the master has counted further
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -57,8 +62,13 @@ class SetRecord:
         return self.disks.get(number, disk) == disk or not disk
 
     def has_had_a_part(self, number: int) -> bool:
-        """Whether an instance was ever the master or a replica, by this record."""
-        return any(number in each for each in (self.disks, self.told, self.replaced, self.armed))
+        """Whether an instance was ever the master or a replica, by what was seen and not only guessed."""
+        return number in self.disks or number in self.replaced
+
+    @property
+    def is_guess(self) -> bool:
+        """Whether the master was guessed, and has not been promoted since."""
+        return self.alone == LOST and self.master not in self.disks
 
     def is_outdated(self, *, master_follows: bool) -> bool:
         """Whether this is older than the servers, as after etcd was restored from a backup. master_follows: whether the
@@ -111,15 +121,21 @@ class SetRecord:
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
         incomplete = {n: copy for n, copy in self.incomplete.items() if n != master}
-        return replace(new, disabled_events=self.disabled_events, incomplete=incomplete)
+        unrelated = self.unrelated
+        if master in unrelated:  # its history is the set's from now on
+            unrelated = {n: (disk, _UNSEEN) for n, disk in self.disks.items() if n not in self.unrelated}
+        return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=unrelated)
 
     def with_copy(self, number: int, disk: str, seed: str, *, filters: bool) -> SetRecord:
         """After a look at a replica: one that has had a filter lacks rows until its data are another copy. seed: by
         which order its pod has had them replaced; empty: by none."""
-        marked_disk, marked_seed = self.incomplete.get(number, ("", ""))
-        is_another = seed not in ("", marked_seed) or (bool(disk and marked_disk) and disk != marked_disk)
-        kept = {n: copy for n, copy in self.incomplete.items() if n != number or not is_another}
-        return replace(self, incomplete=({number: (disk, seed)} if filters else {}) | kept)
+        return replace(self, incomplete=_marked(self.incomplete, number, disk, seed, anew=filters))
+
+    def with_history(self, number: int, disk: str, seed: str, *, apart: bool) -> SetRecord:
+        """After a look at a replica: one that has transactions of its own and has never had a part is unrelated, until
+        its data are another copy. seed: as in `with_copy`."""
+        anew = apart and not self.has_had_a_part(number)
+        return replace(self, unrelated=_marked(self.unrelated, number, disk, seed, anew=anew))
 
     def _missed(self, absent: int, state: Writers, new: str) -> str:
         """The first promotion that somebody has missed and of which something is left."""
@@ -174,7 +190,19 @@ class SetRecord:
             "told": {str(n): master for n, master in sorted(self.told.items())},
             "disabled_events": sorted(self.disabled_events),
             "incomplete": {str(n): list(copy) for n, copy in sorted(self.incomplete.items())},
+            "unrelated": {str(n): list(copy) for n, copy in sorted(self.unrelated.items())},
         }
+
+
+def _marked(marks: Copies, number: int, disk: str, seed: str, *, anew: bool) -> Copies:
+    """Without an instance's mark where that is about another copy than it has now. anew: this copy is to have one."""
+    others = {n: copy for n, copy in marks.items() if n != number}
+    if number in marks:
+        marked_disk, marked_seed = marks[number]
+        marked_seed = seed if marked_seed == _UNSEEN else marked_seed
+        if seed in ("", marked_seed) and (disk == marked_disk or not (disk and marked_disk)):
+            return others | {number: (marked_disk, marked_seed)}
+    return others | {number: (disk, seed)} if anew else others
 
 
 def _promotion(text: str) -> tuple[int, Position]:
@@ -201,6 +229,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             told={int(n): int(master) for n, master in (value.get("told") or {}).items()},
             disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),
             incomplete={int(n): (str(d), str(s)) for n, (d, s) in (value.get("incomplete") or {}).items()},
+            unrelated={int(n): (str(d), str(s)) for n, (d, s) in (value.get("unrelated") or {}).items()},
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read ({error}): correct or delete it") from error

@@ -20,10 +20,14 @@ A replica applies all that it has acknowledged: arguments can add to the filters
 _OF_A_SET = "hamgr_replica_[0-9a-f]{8}"
 
 
+ACCOUNTS = "hamgr_replica_"
+"""How each of `replica_account` begins."""
+
+
 def replica_account(*identity: str) -> str:
     """One for each set: a replica goes on calling its dead master's address, which another set's may get. Let in there,
     it would acknowledge what is none of its own."""
-    return f"hamgr_replica_{hashlib.sha256('/'.join(identity).encode()).hexdigest()[:8]}"
+    return f"{ACCOUNTS}{hashlib.sha256('/'.join(identity).encode()).hexdigest()[:8]}"
 
 
 def at_start(account: str) -> str:

@@ -92,7 +92,7 @@ class State:
     master's binary log: what is left is a copy of the data. masters: of one that is apart, the master's state.
     alone: of the master, that nobody could take over from it at once. foreign: of the master, which replica
     may acknowledge to it that is not of the set, and what to do; empty: none. older: of one that is apart, that
-    its data are from before anything was on record: it may be the master that has the wrong ones.
+    its data were never the set's by what is on record: it may be the master that has the wrong ones.
     """
 
     told: str = ""
@@ -319,7 +319,10 @@ def tend_replica(group: Group, since: Since) -> State:
     if master.written and not (seen.written or seen.applied):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
-    if apart := seen.state.beyond(master.state) or record.astray(group.me, seen.state):
+    apart = seen.state.beyond(master.state) or record.astray(group.me, seen.state)
+    if _is_unrelated(group, record, apart=bool(apart)):
+        return _unrelated(group, record, apart or seen.state, master.state)
+    if apart:
         return _diverged(group, record, apart, master.state)
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):
@@ -347,6 +350,14 @@ def _is_incomplete(group: Group, record: SetRecord, seen: Seen) -> bool:
     return group.me in group.update(lambda now: now.with_copy(group.me, disk, group.seed, filters=filters)).incomplete
 
 
+def _is_unrelated(group: Group, record: SetRecord, *, apart: bool) -> bool:
+    """Whether its data were ever seen to have another history than the master's. That goes on record."""
+    if group.me not in record.unrelated and (not apart or record.has_had_a_part(group.me)):
+        return False
+    disk = group.disk(group.me)
+    return group.me in group.update(lambda now: now.with_history(group.me, disk, group.seed, apart=apart)).unrelated
+
+
 def stop_reconnecting(login: Login, admit: Admit) -> None:
     """Have a replica that cannot reach its master try no more; `tend_replica` has it follow once that one answers.
 
@@ -363,10 +374,13 @@ def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers)
     master = group.names.get(record.master or 0, "the master")
     told = f"kept out: it has transactions that {master} never had, up to {apart}"
     older = not record.has_had_a_part(group.me)
-    if older:
-        ways = "`hamgr switchover --accept-loss` if they are the right ones, else `hamgr reseed`"
-        told += f"; its data are older than the set's record: {ways}"
     return State(told, "it has diverged from the master", broken=True, apart=apart, masters=masters, older=older)
+
+
+def _unrelated(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
+    ways = "`hamgr switchover --accept-loss` if they are the right ones, else `hamgr reseed`"
+    told = f"kept out: its data have another history than those of {group.name(record.master or 0)}: {ways}"
+    return replace(_diverged(group, record, apart, masters), told=told, older=True)
 
 
 def _ends_here(group: Group, master: int, now: Replication | None, since: Since) -> str:

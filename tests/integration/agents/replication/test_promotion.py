@@ -19,7 +19,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication import steps, tending
 from hamgr_agents.replication.promotion import Refused, note_events, promote
-from hamgr_agents.replication.settings import INIT_FILE
+from hamgr_agents.replication.settings import INIT_FILE, replica_account
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
 
@@ -230,8 +230,109 @@ def test_data_from_before_the_record_may_be_the_right_ones(databases: Databases)
     made.gone = set()
     state = made.tend(1)
     assert (state.older, "--accept-loss" in state.told) == (True, True)
-    made.shared.update(lambda _: made.record.following(1).to_json())
-    assert not made.tend(1).older
+
+
+def rows(numbers: range) -> list[str]:
+    return [f"INSERT INTO app.t VALUES ({number}, 1)" for number in numbers]
+
+
+def begun_anew_beside_its_data(databases: Databases, written_since: int) -> ReplicatedSet:
+    """Instance 0 has lost its disk and the set its record. Instance 1 has the data, written under 0's server_id."""
+    made = started(databases, 2)
+    first, second = made.databases
+    first.sql(*INSERTS)
+    wait_until(lambda: second.ids() >= ROWS)
+    second.kill()
+    first.sql("SET sql_log_bin = 0", "DELETE FROM app.t", "SET GLOBAL read_only = 1", "RESET MASTER")
+    made.shared.value, made.copies, made.gone = {}, False, {1}
+    made.promote(0)
+    second.start()
+    made.gone = set()
+    assert made.tend(1).older
+    first.sql(*rows(range(10_000, 10_000 + written_since)))
+    return made
+
+
+def test_data_of_another_history_stay_out_when_the_master_has_counted_further(databases: Databases) -> None:
+    """They passed for a copy then, got the master's rows mixed in, and were promoted without the others."""
+    made = begun_anew_beside_its_data(databases, len(INSERTS) + 20)
+    assert "another history" in made.tend(1).told
+    assert (made.record.armed, made.databases[1].ids()) == (frozenset(), ROWS)
+    made.databases[0].kill()
+    made.gone = {0}
+    with pytest.raises(Refused, match="another history"):
+        made.promote(1)
+
+
+@pytest.mark.parametrize("written_since", [1, len(INSERTS) + 20])
+def test_an_order_goes_back_to_data_of_another_history(databases: Databases, written_since: int) -> None:
+    made = begun_anew_beside_its_data(databases, written_since)
+    made.demote(0)
+    with pytest.raises(Refused, match="--accept-loss"):
+        made.promote(1)
+    assert made.promote(1, accepted_by="anna").lost == "what only db:0 has"
+    assert made.databases[1].ids() == ROWS
+    assert "another history" in made.tend(0).told, "by its GTIDs it may look like a replica that lags"
+
+
+def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedSet:
+    """1 has crashed as the master, 2 has acknowledged alone, and the record is lost; by 0's data 1 is the master."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    second.sql(*rows(range(10_000, 10_005)))
+    wait_until(lambda: 10_004 in first.ids() & third.ids())
+    if with_leftover:
+        first.sql("STOP SLAVE IO_THREAD")
+        third.sql("STOP SLAVE IO_THREAD")
+        second.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", *rows(range(20_000, 20_001)))
+    second.kill()
+    made.gone = {1}
+    made.promote(2)
+    first.kill()
+    third.sql(*INSERTS)
+    third.kill()
+    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
+    first.start()
+    with pytest.raises(Refused, match="db:1 is awaited"):
+        made.promote(0)
+    second.start()
+    made.gone = {2}
+    return made
+
+
+def test_a_master_that_was_guessed_waits_for_all_others(databases: Databases) -> None:
+    made = wrongly_guessed(databases, with_leftover=False)
+    with pytest.raises(Refused, match="db:2 is awaited"):
+        made.promote(1)
+    made.promote(1, accepted_by="anna")
+    made.databases[2].start()
+    made.gone = set()
+    assert made.tend(2).older, "or `on_divergence: reseed` would replace the only copy of its rows"
+
+
+def test_of_two_former_masters_that_have_parted_an_order_chooses_one(databases: Databases) -> None:
+    made = wrongly_guessed(databases, with_leftover=True)
+    made.databases[2].start()
+    made.gone = set()
+    with pytest.raises(Refused, match="db:2 has transactions that it lacks"):
+        made.promote(1)
+    with pytest.raises(Refused, match=r"each have transactions .* --accept-loss"):
+        made.promote(2)
+    made.promote(2, accepted_by="anna")
+    assert made.databases[2].ids() >= ROWS
+    assert not made.look(2).read_only
+
+
+def test_a_former_replica_is_known_under_another_name_of_the_cluster(databases: Databases) -> None:
+    made = with_its_record_lost(databases, 2)
+    made.databases[0].sql(f"CHANGE MASTER TO MASTER_USER = '{replica_account('its former name')}'")
+    made.databases[1].kill()
+    made.gone = {1}
+    with pytest.raises(Refused, match="db:1 is awaited"):
+        made.promote(0)
 
 
 def test_nobody_is_promoted_beside_a_master_of_which_nothing_is_on_record(databases: Databases) -> None:

@@ -295,3 +295,11 @@ def test_a_replica_that_has_had_a_filter_lacks_rows_until_it_has_another_copy(
     marked = from_json(SetRecord(master=0).with_copy(1, "a", "root@n1 1", filters=True).promoted(2, "").to_json())
     assert (1 in marked.with_copy(1, disk, seed, filters=False).incomplete) is lacks_rows
     assert marked.promoted(1, "").incomplete == {}, "somebody has accepted the loss"
+
+
+@pytest.mark.parametrize(
+    ("disk", "seed", "unrelated"), [("a", "", True), ("", "", True), ("a", "root@n1 2", False), ("b", "", False)]
+)
+def test_data_of_another_history_are_that_until_they_are_another_copy(disk: str, seed: str, unrelated: bool) -> None:
+    marked = from_json(SetRecord(master=0).with_history(1, "a", "", apart=True).to_json())
+    assert (1 in marked.with_history(1, disk, seed, apart=False).unrelated) is unrelated
