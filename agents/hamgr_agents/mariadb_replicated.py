@@ -42,6 +42,7 @@ from hamgr.kube.objects import (
     POD,
     PV,
     Obj,
+    annotations_of,
     is_terminating,
     name_of,
     uid_of,
@@ -51,12 +52,13 @@ from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgent, port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod import PARAMETERS
-from hamgr_agents.pod_template import TemplateError, TemplateNotThere, secret_behind
+from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
 from hamgr_agents.replication.instance_pod import (
     CERTIFICATES,
+    EMPTY,
     NOBODY,
     PREPARE,
     REPLACED,
@@ -95,7 +97,9 @@ _COPY_S = 3.0  # what takes longer is a copy that may take hours
 _START_S = 120.0
 _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
+_EMPTY_S = 60.0  # for which a disk is believed to be empty: somebody may restore a backup onto it
 _HOUR_S = 3600.0
+_NO_DATA = "its disk is empty, and no instance can give it a copy of the data yet"
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
 
 _SET_PARAMETERS = (
@@ -210,6 +214,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, object, float, float]] = {}  # instance: pod, run, and as `_prepared`
+        self._empty: dict[str, _Known] = {}  # instance: its disk, which was found empty
         self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
@@ -329,12 +334,26 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)
             return f"another instance was promoted while {ctx.instance} was started: its pod is made anew"
+        if _has_no_donor(pod) and _was_found_empty(pod):
+            disk = self._own_disk(ctx)
+            with self._guard:
+                self._empty[ctx.instance] = _Known(disk, ctx.clock() + _EMPTY_S)
+            delete_gracefully(access(ctx).kube, pod)  # another node would not help it, and it learns of no donor
+            return f"pod {name_of(pod)} has to go first: {_NO_DATA}"
         if judged.state in _COMES_UP and _is_prepared(pod):
             began, _ = self._prepared(ctx, pod)
             # The monitor looks after it from then on: while a start goes on, nothing else is decided, no fence either.
             if ctx.clock() - began >= _COPY_S or ctx.left_s() < _COPY_S:
                 return ActionResult(Ocf.OK, "a copy of the data is still being made")
         return super()._progress(ctx, pod, judged)
+
+    def _missing(self, ctx: ActionContext, pod: Obj) -> str:
+        """Also: data."""
+        with self._guard:
+            empty = self._empty.get(ctx.instance)
+        if empty and empty.until > ctx.clock() and _has_no_donor(pod) and empty.value == self._own_disk(ctx):
+            return _NO_DATA
+        return super()._missing(ctx, pod)
 
     def _prepared(self, ctx: ActionContext, pod: Obj) -> tuple[float, float]:
         """When the pod's data were seen to be prepared, first and last; both are now where that has just begun."""
@@ -787,6 +806,17 @@ def _donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
     others = [peer for peer in ctx.peers if peer.number != ctx.number and peer.pod_ip and not peer.lost]
     able = [peer for peer in others if peer.number == record.master or peer.score >= _FIT]
     return sorted(able, key=lambda peer: peer.number == record.master)
+
+
+def _has_no_donor(pod: Obj) -> bool:
+    return annotations_of(pod).get(ANNOTATION_DONORS) == NOBODY
+
+
+def _was_found_empty(pod: Obj) -> bool:
+    """Whether the container that prepares the data has ended for want of any."""
+    found = (pod.get("status") or {}).get("initContainerStatuses") or []
+    states = (each.get(key) or {} for each in found if each["name"] == PREPARE for key in ("state", "lastState"))
+    return next((state["terminated"].get("exitCode") == EMPTY for state in states if "terminated" in state), False)
 
 
 def _is_prepared(pod: Obj) -> bool:

@@ -28,7 +28,7 @@ from hamgr_sandbox.node.containers import kill_container, known_containers
 from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
 
-from hamgr.kube.objects import uid_of
+from hamgr.kube.objects import PVC, uid_of
 from hamgr.kube.pods import is_ready
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
@@ -371,6 +371,25 @@ def _record_lost(stage: SetCluster) -> None:
     stage.order("enable", "mariadb-set")
 
 
+def _disk_replaced(*, master: bool) -> Callable[[SetCluster], None]:
+    """While all is stopped an instance gets an empty disk. It starts together with the one that has the data."""
+
+    def strike(stage: SetCluster) -> None:
+        name, began = _claim(stage.instance(master=master)), len(stage.events())
+        spec = stage.request("get", PVC.path(name, NAMESPACE))["spec"]
+        del spec["volumeName"]
+        stage.order("disable", "mariadb-set")
+        stage.wait(lambda: not stage.pods(), 60, "all to end")
+        stage.request("delete", PVC.path(name, NAMESPACE))
+        stage.request("patch", PVC.path(name, NAMESPACE), {"metadata": {"finalizers": None}})
+        stage.request("post", PVC.collection(NAMESPACE), {"metadata": {"name": name}, "spec": spec})
+        stage.order("enable", "mariadb-set")
+        stage.wait(lambda: stage.quiet() and len(stage.replicas()) == 1, PATIENCE_S, "both to run")
+        assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]
+
+    return strike
+
+
 def _tls_off(stage: SetCluster) -> None:
     assert _requires_tls(stage), "this incident follows the one that switches TLS on"
     _roll(stage, "apply", "--yes", "-f", str(EXAMPLES / REPLICATED.cluster_file))
@@ -423,6 +442,8 @@ PAIR = (
     Incident("the set's record is no object", _unreadable_record("master: 0"), stays=True),
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
     Incident("the set's record is lost while all is stopped", _record_lost, "nothing was on record"),
+    Incident("an empty disk for the replica while all is stopped", _disk_replaced(master=False), stays=True),
+    Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True), stays=False),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),

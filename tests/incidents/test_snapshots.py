@@ -10,7 +10,7 @@ from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.examples import EXAMPLES, REPLICATED
 from hamgr_sandbox.snapshotter import SNAPSHOT_CLASS
 
-from hamgr.kube.objects import LABEL_INSTANCE, PVC, labels_of, name_of, uid_of
+from hamgr.kube.objects import LABEL_INSTANCE, labels_of, uid_of
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
@@ -36,7 +36,7 @@ def test_an_instance_is_made_of_a_snapshot(pair, tmp_path, number, source):
     def strike(_stage: object) -> str:
         if number == 1:
             apply(1)
-        _delete_claim(pair, f"data-mariadb-{number}")  # the example has one for a third instance, too
+        pair.delete_claim(f"data-mariadb-{number}")  # the example has one for a third instance, too
         apply(number + 1, f", snapshot_class: {SNAPSHOT_CLASS}")
         pair.wait(lambda: len(pair.replicas()) == number and pair.quiet(), 2 * PATIENCE_S, "the new instance")
         return ""
@@ -61,11 +61,3 @@ def test_an_instance_is_made_of_a_snapshot(pair, tmp_path, number, source):
 def _pod(stage: SetCluster, number: int) -> dict:
     (found,) = [pod for pod in (stage.active_pod(), *stage.replicas()) if labels_of(pod)[LABEL_INSTANCE] == str(number)]
     return found
-
-
-def _delete_claim(stage: SetCluster, name: str) -> None:
-    def is_gone() -> bool:
-        return name not in map(name_of, stage.request("get", PVC.collection(NAMESPACE))["items"])
-
-    stage.request("delete", PVC.path(name, NAMESPACE))
-    stage.wait(is_gone, PATIENCE_S, f"claim {name} to go")

@@ -26,6 +26,8 @@ REPLACED = "HAMGR_REPLACED"
 SEEDED = "HAMGR_SEED"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
+EMPTY = 69
+"""The exit code of the container that prepares the data where there are none, and it has got no copy."""
 _SCRIPTS = Path(__file__).parent
 CERTIFICATES = "/etc/hamgr-tls"
 """Where the servers find ca.crt, tls.crt and tls.key."""

@@ -205,6 +205,7 @@ seed() {
         for donor in $HAMGR_DONORS none; do
             [ "$donor" != none ] || {
                 say "nobody gives a copy of the data (asked: ${HAMGR_DONORS:-nobody})"
+                [ -d "$data/mysql" ] || exit 69 # EX_UNAVAILABLE, by which hamgr knows that the disk is empty
                 exit 1
             }
             receive "$donor" && break

@@ -13,7 +13,7 @@ from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
-from hamgr_agents.replication.instance_pod import PREPARE
+from hamgr_agents.replication.instance_pod import EMPTY, NOBODY, PREPARE
 from hamgr_agents.replication.record import SetRecord, from_json
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -265,6 +265,27 @@ def test_a_master_that_is_replaced_while_it_starts_gets_a_pod_that_knows_so(know
     ctx = replace(context(Record(master=0, replaced={"1": "2@0-0-7"}), MASTER), kube=kube, cache=kube)  # type: ignore[arg-type]
     agent._progress(replace(ctx, deadline=ctx.clock() + 100.0), pod, judge_pod(pod))
     assert ended == (["u"] if anew else [])
+
+
+@pytest.mark.parametrize("change", ["a donor", "another disk", "a minute"])
+def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.MonkeyPatch, change: str) -> None:
+    """Its start failed, and it was banned from one node after the other."""
+    now, disk, agent, pod, ended = [1000.0], ["a"], ReplicatedMariaDbAgent(), starting(prepares=False), []
+    monkeypatch.setattr(agent, "_own_disk", lambda _ctx: disk[0])
+    kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid))
+    ctx = replace(context(Record(master=0)), kube=kube, cache=kube, clock=lambda: now[0])  # type: ignore[arg-type]
+    pod["metadata"]["annotations"] = {ANNOTATION_DONORS: NOBODY}
+    pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = EMPTY
+    assert not isinstance(agent._progress(ctx, pod, judge_pod(pod)), ActionResult)
+    assert ended == ["u"]
+    assert "its disk is empty" in agent._missing(ctx, pod)
+    if change == "a donor":
+        pod["metadata"]["annotations"][ANNOTATION_DONORS] = "10.0.0.1:4444"
+    elif change == "another disk":
+        disk[0] = "b"
+    else:
+        now[0] += 61.0
+    assert not agent._missing(ctx, pod)
 
 
 def test_a_statefulset_that_deletes_its_claims_is_refused_also_when_it_is_scaled_to_0() -> None:
