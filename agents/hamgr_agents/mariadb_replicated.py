@@ -171,11 +171,12 @@ class _Known:
 @dataclass(frozen=True, slots=True)
 class _Refusal:
     """That an instance was not promoted, in favor of the instance ``better``. until: on the context's clock.
-    by_order: though an operator had accepted a loss."""
+    by_order: though an operator had accepted a loss. has_more: as in `recovery.Refuse`."""
 
     better: int
     until: float
     by_order: bool = False
+    has_more: bool = False
 
 
 class ReplicatedMariaDbAgent(MariaDbAgent):
@@ -589,16 +590,25 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return _FIRST if ctx.number == 0 else None
         if record.master == ctx.number:
             return _NEVER if self._is_refused(ctx) else _MASTER
-        by_order = "order_accept_loss" in ctx.meta  # the scheduler asks nobody with _NEVER, whatever was ordered
+        by_order = bool(self._accepted_by(ctx))  # the scheduler asks nobody with _NEVER, whatever was ordered
         if (state.broken and not by_order) or self._is_refused(ctx):
             return _NEVER
         return _FIT if state.fit else _RELUCTANT
+
+    def _accepted_by(self, ctx: ActionContext) -> str:
+        """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes
+        only to one that has all of its transactions, and more."""
+        successor = ctx.meta.get("order_successor", "")
+        with self._guard:
+            refusal = self._refused.get(successor)
+        is_heir = refusal is not None and refusal.by_order and refusal.has_more and refusal.better == ctx.number
+        return ctx.meta.get("order_accept_loss", "") if successor == ctx.instance or is_heir else ""
 
     def _is_refused(self, ctx: ActionContext) -> bool:
         """Whether another instance is to be promoted in this one's place: one that has since gone is no better."""
         with self._guard:
             refusal = self._refused.get(ctx.instance)
-        if refusal is None or ("order_accept_loss" in ctx.meta and not refusal.by_order):
+        if refusal is None or (self._accepted_by(ctx) and not refusal.by_order):
             return False
         lost = any(peer.lost for peer in ctx.peers if peer.number == refusal.better)
         if refusal.until > ctx.clock() and not lost and any(self._running(ctx, refusal.better)):
@@ -611,7 +621,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Promoted, or not: then the reason names who is, or what is awaited."""
         import pymysql
 
-        accepted_by = ctx.meta.get("order_accept_loss", "")
+        accepted_by = self._accepted_by(ctx)
         with self._guard:
             patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
         try:
@@ -623,8 +633,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except Refused as error:
             if error.better is None:
                 return waiting(str(error))
+            until = ctx.clock() + _REFUSED_S
             with self._guard:
-                self._refused[ctx.instance] = _Refusal(error.better, ctx.clock() + _REFUSED_S, bool(accepted_by))
+                self._refused[ctx.instance] = _Refusal(error.better, until, bool(accepted_by), error.has_more)
             scores = promotion_score(ctx.instance, _NEVER)
             return ActionResult(Ocf.ERR_GENERIC, str(error), attributes=scores, waiting=True)
         except NotYet as error:
@@ -708,7 +719,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             admit=access(ctx).kube.admit,
             terms=terms,
             disk=lambda number: self._disk(ctx, number),
-            seed=next((_told_to_prepare(pod, SEEDED) for pod in self._running(ctx, ctx.number or 0)), ""),
+            seed=lambda number: next((_told_to_prepare(pod, SEEDED) for pod in self._running(ctx, number)), ""),
+            loss_order=f"`hamgr switchover {ctx.resource} {ctx.node} --accept-loss`",
         )
 
     def _locate(self, ctx: ActionContext, number: int, name: str) -> Login:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.steps import Source
 from hamgr_agents.replication.view import Seen, look
 from hamgr_agents.sql import Admit, Login, Session
@@ -54,7 +54,8 @@ class Group:
     is lost or being fenced.
 
     locate(number): how that one is asked now; raises Away. disk(number): which disk it has; empty: not known.
-    seed: by which order the pod of this one has had its data replaced; empty: by none.
+    seed(number): by which order its pod has had its data replaced; empty: by none. loss_order: the command by which an
+    operator has this instance promoted whatever is lost.
     """
 
     me: int
@@ -66,7 +67,8 @@ class Group:
     admit: Admit
     terms: Terms
     disk: Callable[[int], str] = lambda _number: ""
-    seed: str = ""
+    seed: Callable[[int], str] = lambda _number: ""
+    loss_order: str = "`hamgr switchover SET NODE --accept-loss`"
 
     def record(self) -> SetRecord:
         """As it is in etcd now. Raises ValueError."""
@@ -84,6 +86,10 @@ class Group:
     def has_its_disk(self, record: SetRecord, number: int) -> bool:
         """As that of the record, by the disk that it has now."""
         return record.has_its_disk(number, self.disk(number))
+
+    def copies(self) -> Copies:
+        """Which copy of the data each instance has now."""
+        return {number: (self.disk(number), self.seed(number)) for number in self.names}
 
     def name(self, number: int) -> str:
         """What an instance is called, also one that is on record and no part of the set any more."""

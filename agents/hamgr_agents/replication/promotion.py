@@ -41,11 +41,11 @@ _FORMER = -1  # stands for a master whose disk was replaced by another one: it w
 
 
 class Refused(Exception):
-    """The instance keeps the role that it had; the message says why. better: who should be promoted instead."""
+    """The instance keeps the role that it had; the message says why. better, has_more: as in `recovery.Refuse`."""
 
-    def __init__(self, reason: str, better: int | None = None) -> None:
+    def __init__(self, reason: str, better: int | None = None, *, has_more: bool = False) -> None:
         super().__init__(reason)
-        self.better = better
+        self.better, self.has_more = better, has_more
 
 
 class StillApplying(Refused):
@@ -79,12 +79,17 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
                     raise Refused(f"no set begins: {why}")
                 _refuse_as_former_replica(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
-                _hear_all(group)
+                _hear_all(group, master, look(session))
             if master == group.me:
                 if not accepted_by:
                     _compare(group, record, look(session))
                 return _go_on(group, session, record)
-            if master is not None and asked is not None and (last := asked.result()) is not None:
+            last = None if asked is None else asked.result()
+            if accepted_by and group.me in record.unrelated:
+                if last is None:
+                    _require_gone(group, record)
+                return _go_back(group, session, record, until, accepted_by)
+            if master is not None and last is not None:
                 return _take_over(group, session, master, last, until, accepted_by)
             return _succeed(group, session, record, until, accepted_by, patient=patient)
 
@@ -104,13 +109,21 @@ def _refuse_as_former_replica(group: Group, own: Seen) -> None:
     raise Refused(f"{told}: {group.name(record.master)} is awaited")
 
 
-def _hear_all(group: Group) -> None:
-    """Raises Refused unless each instance answers: while the master is a guess, any of them may be the real one."""
+def _hear_all(group: Group, guessed: int, own: Seen) -> None:
+    """While the master is a guess, any instance may be the real one: raises Refused unless each answers, and none of
+    the others has more."""
     found = each_at_once(group.look_at, [number for number in group.others() if number not in group.lost])
     absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
     if absent:
         told = f"{group.names[group.me]} is not promoted: {absent[0]} is awaited, since {LOST}"
         raise Refused(f"{told}; if its disk is lost too: `hamgr switchover --accept-loss`")
+    has = highest((own.written, own.has()))
+    for number, seen in found.items():
+        if number == guessed or not isinstance(seen, Seen):
+            continue
+        if seen.state.beyond(own.state) if seen.replication is None else not has.covers(seen.has()):
+            told = f"{group.name(number)} has transactions that it lacks"
+            raise Refused(f"{group.names[group.me]} is not promoted: {told}, and {LOST}", number)
 
 
 def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
@@ -184,10 +197,8 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if group.me in record.unrelated or _have_parted(own, seen):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
-            raise Refused(f"{told}: `hamgr switchover --accept-loss` goes on with those of {name}", master)
-        _become_master(group, session, own)
-        lost = f"what only {old} has"
-        return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+            raise Refused(f"{told}: {group.loss_order} goes on with those of {name}", master)
+        return _go_back(group, session, record, until, accepted_by)
     if record.is_outdated(master_follows=seen.replication is not None):
         if own.replication is not None:
             raise Refused(f"{name} and {old} have both followed another instance, which is awaited: {_OLDER}")
@@ -214,6 +225,47 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     return Promoted(f"promoted {name}: it has all that {old} has written")
 
 
+def _go_back(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
+    """By order, to data that have parted from those of the master, which takes no writes. Raises Refused.
+
+    Positions of two histories say nothing of each other, so it is compared with those of its own alone."""
+    name, own = group.names[group.me], look(session)
+    for number, seen in each_at_once(group.look_at, [n for n in group.others() if n not in group.lost]).items():
+        if not isinstance(seen, Seen):
+            continue
+        if not seen.read_only:
+            raise Refused(f"{name} is not promoted: {group.name(number)} takes writes")
+        is_kin = number != record.master and (number in record.unrelated or group.me not in record.unrelated)
+        if is_kin and not own.state.beyond(seen.state) and not highest((own.written, own.has())).covers(seen.has()):
+            ways = "name its node, or else `hamgr reseed` it first"
+            raise Refused(f"{name} is not promoted: {group.name(number)} has all that it has, and more: {ways}", number)
+    lost = "what only the former master has"
+    if record.master not in (None, _FORMER):
+        lost = f"what only {group.name(record.master)} has"
+    if why := _apply_received(session, until):
+        lost += f", and of {name} {why}"
+    _become_master(group, session, look(session))
+    return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+
+
+def _apply_received(session: Session, until: float) -> str:
+    """Before it follows nobody any more, which deletes the relay log: what cannot be applied of that; empty: nothing.
+    Raises StillApplying."""
+    stop_receiving(session, master_lost=True)
+    try:
+        rescue(session, left(until), sure=False)
+    except Unapplied as error:
+        return str(error)
+    if look(session).applies_and_waits():
+        apply_without_waiting(session)
+    while (now := replication(session)) is not None and not applied(session, now.received, min(left(until), _SLICE_S)):
+        if not now.sql:
+            return f"what it had received is not applied: {now.trouble}"
+        if left(until) <= 0:
+            raise StillApplying("it is still applying what it had received")
+    return ""
+
+
 def _have_parted(own: Seen, master: Seen) -> bool:
     """Whether each has what the other has not, and nothing is on its way: no waiting brings them together."""
     receives = own.replication is not None and (own.replication.io != "No" or own.has() != own.applied)
@@ -232,8 +284,7 @@ def _succeed(
     group: Group, session: Session, record: SetRecord, until: float, accepted_by: str, *, patient: bool
 ) -> Promoted:
     """Of a master that runs nowhere. Raises Refused."""
-    if record.master not in (None, _FORMER) and not group.is_gone(record.master):
-        raise Refused(f"{group.name(record.master)} does not answer, and nothing proves that it does not run any more")
+    _require_gone(group, record)
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
@@ -250,7 +301,7 @@ def _succeed(
     former = {_FORMER: "the former master (its claim has another disk now)"}
     judged = judge(record, group.me, heard, missing | former, accepted_by)
     if not isinstance(judged, Promote):
-        raise Refused(judged.reason, judged.better)
+        raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     now, began = replication(session), time.monotonic()
     applies = now is not None and (now.sql or not accepted_by)
     # What it has written itself, it need not wait for.
@@ -262,6 +313,12 @@ def _succeed(
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
     _become_master(group, session, look(session), missing.keys())
     return Promoted(judged.reason, judged.lost)
+
+
+def _require_gone(group: Group, record: SetRecord) -> None:
+    """Of a master that does not answer. Raises Refused."""
+    if record.master not in (None, _FORMER) and not group.is_gone(record.master):
+        raise Refused(f"{group.name(record.master)} does not answer, and nothing proves that it does not run any more")
 
 
 def _is_back(group: Group, master: int) -> bool:
@@ -280,9 +337,15 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
         seen = look(session)
     alone = f"{group.names[group.me]} has just been promoted"
     at, disk = str(seen.written), group.disk(group.me)
+
+    def promoted(now: SetRecord) -> SetRecord:
+        if group.me in now.unrelated:
+            now = now.gone_back_to(group.me, group.copies())
+        return now.promoted(group.me, alone, at, disk, unheard, seen.state)
+
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
         stopped = pool.submit(stop_following, session)
-        record = group.update(lambda now: now.promoted(group.me, alone, at, disk, unheard, seen.state))
+        record = group.update(promoted)
         stopped.result()
     if not group.terms.degrade:  # writes will wait for replicas: have them log in at once
         with suppress(PermissionError):  # the next monitor tells that
@@ -314,7 +377,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         apply_without_waiting(session)
     if number in record.armed and (seen.replication is None or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
-    if number in record.unrelated:
+    if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
         return Heard(group.names[number], Position(), _UNRELATED)
     if apart := record.astray(number, seen.state):
         return Heard(

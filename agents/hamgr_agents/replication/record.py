@@ -20,7 +20,6 @@ from hamgr_agents.replication.settings import server_id
 
 LOST = "what was on record of the set was lost"
 """Why a master that was guessed counts as alone."""
-_UNSEEN = "?"  # for the order by which a copy was made, until somebody has looked
 
 Copies = Mapping[int, tuple[str, str]]
 """For each instance, which copy of the data is meant: its disk, and by which order it was made."""
@@ -81,7 +80,7 @@ class SetRecord:
         acknowledged something, until it turns out that it has not."""
         told, alone = dict.fromkeys(others, number), "what was on record of the set was older than its servers"
         found = SetRecord(number, self.term + 1, frozenset(told), alone, disks=self.disks, told=told)
-        return self._carried_on(found, number)._with(number, disk)
+        return self._carried_on(found, number).with_disk(number, disk)
 
     def guessed(self, replica: int, others: Collection[int], state: Writers) -> SetRecord:
         """In place of a record that was lost, where ``replica`` has followed one of the others: the one whose
@@ -106,7 +105,7 @@ class SetRecord:
         what it has. One that was the master already goes on with the replicas that it had, and one that was it before
         with those that were told to follow nobody else since."""
         if self.master == number and self.has_its_disk(number, disk):
-            return replace(self, handover=None, anew=False)._with(number, disk)
+            return replace(self, handover=None, anew=False).with_disk(number, disk)
         term = self.term + 1
         replaced = {n: t for n, t in self.replaced.items() if n != number}
         if self.master not in (None, number):
@@ -116,15 +115,21 @@ class SetRecord:
         told = {replica: master for replica, master in self.told.items() if replica != number}
         armed = frozenset(replica for replica, master in told.items() if master == number)
         found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
-        return self._carried_on(found, number)._with(number, disk)
+        return self._carried_on(found, number).with_disk(number, disk)
 
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
         incomplete = {n: copy for n, copy in self.incomplete.items() if n != master}
-        unrelated = self.unrelated
-        if master in unrelated:  # its history is the set's from now on
-            unrelated = {n: (disk, _UNSEEN) for n, disk in self.disks.items() if n not in self.unrelated}
-        return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=unrelated)
+        return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=self.unrelated)
+
+    def gone_back_to(self, number: int, copies: Copies) -> SetRecord:
+        """The history of an unrelated instance is the set's from now on, and all who were not unrelated are.
+        copies: what each instance has now."""
+        if number not in self.unrelated:
+            return self
+        known = {n: (disk, "") for n, disk in self.disks.items()}
+        known |= {n: (disk or self.disks.get(n, ""), seed) for n, (disk, seed) in copies.items()}
+        return replace(self, unrelated={n: copy for n, copy in known.items() if n not in self.unrelated})
 
     def with_copy(self, number: int, disk: str, seed: str, *, filters: bool) -> SetRecord:
         """After a look at a replica: one that has had a filter lacks rows until its data are another copy. seed: by
@@ -162,13 +167,14 @@ class SetRecord:
         told = self.told if self.master is None else {**self.told, number: self.master}
         armed = self.armed | {number}
         found = replace(self, armed=armed, alone=alone, replaced=replaced, unheard=unheard, told=told)
-        return found._with(number, disk)
+        return found.with_disk(number, disk)
 
     def disarmed(self, number: int) -> SetRecord:
         """A replica runs nowhere, and follows nobody when it is started again; another one has all that it has."""
         return replace(self, armed=self.armed - {number}, told={n: m for n, m in self.told.items() if n != number})
 
-    def _with(self, number: int, disk: str) -> SetRecord:
+    def with_disk(self, number: int, disk: str) -> SetRecord:
+        """An instance has its part with this disk; empty: that is not known."""
         return replace(self, disks={**self.disks, number: disk}) if disk else self
 
     def to_json(self) -> dict[str, Any]:
@@ -199,9 +205,8 @@ def _marked(marks: Copies, number: int, disk: str, seed: str, *, anew: bool) -> 
     others = {n: copy for n, copy in marks.items() if n != number}
     if number in marks:
         marked_disk, marked_seed = marks[number]
-        marked_seed = seed if marked_seed == _UNSEEN else marked_seed
         if seed in ("", marked_seed) and (disk == marked_disk or not (disk and marked_disk)):
-            return others | {number: (marked_disk, marked_seed)}
+            return others | {number: (marked_disk or disk, marked_seed)}
     return others | {number: (disk, seed)} if anew else others
 
 

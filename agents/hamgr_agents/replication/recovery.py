@@ -33,10 +33,12 @@ class Promote:
 
 @dataclass(frozen=True, slots=True)
 class Refuse:
-    """Not this one. ``better``: the instance to be promoted in its place, None: wait for one that is missing."""
+    """Not this one. ``better``: the instance to be promoted in its place, None: wait for one that is missing.
+    has_more: that one has all that this one has, so a loss that was accepted of this one is accepted of it."""
 
     reason: str
     better: int | None = None
+    has_more: bool = False
 
 
 def judge(
@@ -65,7 +67,7 @@ def judge(
     better = _furthest(heard)
     if lacking and better is not None and better != me:
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
-        return Refuse(told, better)
+        return Refuse(told, better, has_more=True)
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
             return Promote(f"promoted {own.name}: nothing is on record, so the set begins with its data")

@@ -11,7 +11,7 @@ from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Writers
-from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.settings import report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -187,7 +187,8 @@ def _is_led_from_here(group: Group, record: SetRecord) -> bool:
 
 def _note_master(group: Group, record: SetRecord) -> None:
     others, disk = group.names.keys() - {group.me}, group.disk(group.me)
-    group.update(lambda now: now.found(group.me, others, disk) if now == record else now)
+    found = record.gone_back_to(group.me, group.copies()).found(group.me, others, disk)
+    group.update(lambda now: found if now == record else now)
 
 
 def _missing(record: SetRecord, seen: Seen, replicas: dict[int, Replica]) -> State:
@@ -320,6 +321,10 @@ def tend_replica(group: Group, since: Since) -> State:
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     apart = seen.state.beyond(master.state) or record.astray(group.me, seen.state)
+    if apart and record.is_guess and master.read_only:  # it may be the real master
+        told = f"has transactions that {group.name(record.master)} never had, and {LOST}"
+        fit = seen.replication is None
+        return State(f"{told}; if nobody is promoted: {group.loss_order}", "nobody was promoted yet", fit=fit)
     if _is_unrelated(group, record, apart=bool(apart)):
         return _unrelated(group, record, apart or seen.state, master.state)
     if apart:
@@ -337,7 +342,17 @@ def tend_replica(group: Group, since: Since) -> State:
                 seen = look(session)
         except NotYet as error:
             return State(str(error), str(error))
+    elif not master.read_only:
+        _note_disk(group, record, seen)
     return _state(group, record, seen, since, "")
+
+
+def _note_disk(group: Group, record: SetRecord, seen: Seen) -> None:
+    """Of a replica that was following before the record began, and so has never rejoined: it has its part."""
+    if group.me in record.disks or seen.replication is None or seen.replication.io != "Yes":
+        return
+    if disk := group.disk(group.me):
+        group.update(lambda now: now.with_disk(group.me, disk) if now == record else now)
 
 
 def _is_incomplete(group: Group, record: SetRecord, seen: Seen) -> bool:
@@ -346,16 +361,16 @@ def _is_incomplete(group: Group, record: SetRecord, seen: Seen) -> bool:
     filters = seen.replication is not None and bool(seen.replication.filters)
     if not filters and group.me not in record.incomplete:
         return False
-    disk = group.disk(group.me)
-    return group.me in group.update(lambda now: now.with_copy(group.me, disk, group.seed, filters=filters)).incomplete
+    disk, seed = group.disk(group.me), group.seed(group.me)
+    return group.me in group.update(lambda now: now.with_copy(group.me, disk, seed, filters=filters)).incomplete
 
 
 def _is_unrelated(group: Group, record: SetRecord, *, apart: bool) -> bool:
     """Whether its data were ever seen to have another history than the master's. That goes on record."""
     if group.me not in record.unrelated and (not apart or record.has_had_a_part(group.me)):
         return False
-    disk = group.disk(group.me)
-    return group.me in group.update(lambda now: now.with_history(group.me, disk, group.seed, apart=apart)).unrelated
+    disk, seed = group.disk(group.me), group.seed(group.me)
+    return group.me in group.update(lambda now: now.with_history(group.me, disk, seed, apart=apart)).unrelated
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:
@@ -378,7 +393,7 @@ def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers)
 
 
 def _unrelated(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
-    ways = "`hamgr switchover --accept-loss` if they are the right ones, else `hamgr reseed`"
+    ways = f"{group.loss_order} if they are the right ones, else `hamgr reseed {group.names[group.me]}`"
     told = f"kept out: its data have another history than those of {group.name(record.master or 0)}: {ways}"
     return replace(_diverged(group, record, apart, masters), told=told, older=True)
 

@@ -29,8 +29,9 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     until = parts.now() + order.timeout_s
     orders = [Order(primitive, "switchover", "", until)]
     if order.accept_loss:
-        orders.append(Order(primitive, "accept_loss", by, until))
-    overrides = parts.cluster_state.overrides.switch(clone, chosen.node, until).ordered(*orders)
+        orders += [Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)]
+    overrides = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
+    overrides = overrides.switch(clone, chosen.node, until).ordered(*orders)
     signature = Signature(by, round(parts.now(), 3))
     parts.cluster_state.set_overrides(overrides.signed(parts.cluster_state.overrides, signature))
     loss = ", even if that loses acknowledged data" if order.accept_loss else ""

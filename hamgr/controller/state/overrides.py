@@ -17,6 +17,7 @@ from hamgr.cib.typed import checked
 from hamgr.controller.tree import tree, whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
+_OF_A_SWITCHOVER = ("switchover", "accept_loss", "successor")
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +106,7 @@ class Overrides:
     def promoted(self, clone: str, primitive: str) -> Overrides:
         """Once an instance was promoted: without what was ordered for that; the same object when nothing was."""
         locations = {key: entry for key, entry in self.locations.items() if key != _switch_id(clone)}
-        orders = tuple(o for o in self.orders if o.resource != primitive or o.name not in ("switchover", "accept_loss"))
+        orders = tuple(o for o in self.orders if o.resource != primitive or o.name not in _OF_A_SWITCHOVER)
         if len(locations) == len(self.locations) and len(orders) == len(self.orders):
             return self
         return replace(self, locations=locations, orders=orders)

@@ -744,6 +744,13 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
     assert not orders(world, op.name), "it counts for no later failover"
 
 
+def test_a_switchover_has_not_the_loss_that_an_earlier_one_has_accepted() -> None:
+    world = SetWorld.at_rest(TEXT)
+    sets.switchover(world.parts, api.Switchover("set", accept_loss=True), "anna@vm")
+    sets.switchover(world.parts, api.Switchover("set"), "ben@vm")
+    assert [order.name for order in world.parts.cluster_state.overrides.orders] == ["switchover"]
+
+
 @pytest.mark.parametrize("task", ["stop", "demote"])
 def test_a_restart_of_all_instances_survives_its_leader(task: str) -> None:
     world = SetWorld(text=TEXT)

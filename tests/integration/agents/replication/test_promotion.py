@@ -275,6 +275,92 @@ def test_an_order_goes_back_to_data_of_another_history(databases: Databases, wri
     assert "another history" in made.tend(0).told, "by its GTIDs it may look like a replica that lags"
 
 
+def test_a_copy_that_is_made_after_going_back_is_of_the_set(databases: Databases) -> None:
+    """Also if nobody has looked at the instance in between."""
+    made = begun_anew_beside_its_data(databases, 1)
+    made.seeds[0] = "an earlier order"
+    made.demote(0)
+    made.promote(1, accepted_by="anna")
+    assert 0 in made.record.with_history(0, made.disk(0), made.seed(0), apart=False).unrelated
+    assert 0 not in made.record.with_history(0, made.disk(0), "a later order", apart=False).unrelated
+
+
+def of_three_begun_anew(databases: Databases, third_has: str) -> ReplicatedSet:
+    """As `begun_anew_beside_its_data`, with 1 and 2 kept out. third_has: what 2 has of the rows that 1 has not got."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    first.sql(*rows(range(100, 105)))
+    wait_until(lambda: 104 in second.ids() & third.ids())
+    second.kill()
+    if third_has == "received":
+        third.sql("STOP SLAVE SQL_THREAD")
+    first.sql(*INSERTS)
+    wait_until(lambda: third_has == "received" or third.ids() >= ROWS)
+    third.kill()
+    first.sql("SET sql_log_bin = 0", "DELETE FROM app.t", "SET GLOBAL read_only = 1", "RESET MASTER")
+    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
+    made.promote(0)
+    second.start()
+    third.start()
+    made.gone = set()
+    assert (made.tend(1).older, made.tend(2).older) == (True, True)
+    return made
+
+
+@pytest.mark.parametrize("master_answers", [True, False])
+def test_an_order_does_not_go_back_to_less_than_another_instance_has(
+    databases: Databases, master_answers: bool
+) -> None:
+    made = of_three_begun_anew(databases, "applied")
+    made.demote(0)
+    if not master_answers:
+        made.databases[0].kill()
+        made.gone = {0}
+    with pytest.raises(Refused, match="db:2 has all that it has, and more"):
+        made.promote(1, accepted_by="anna")
+    assert made.promote(2, accepted_by="anna").lost == "what only db:0 has"
+    wait_until(lambda: made.tend(1) and made.databases[1].ids() >= ROWS)
+    assert made.record.unrelated.keys() == {0}
+
+
+def test_going_back_applies_what_was_only_received(databases: Databases) -> None:
+    made = of_three_begun_anew(databases, "received")
+    made.demote(0)
+    made.promote(2, accepted_by="anna")
+    assert made.databases[2].ids() >= ROWS
+
+
+def found_again(databases: Databases) -> ReplicatedSet:
+    """A set of three that has lost its record while it ran."""
+    made = started(databases, 3)
+    made.shared.value = {}
+    tend_master(made.group(0), made.since)
+    return made
+
+
+def test_a_replica_that_has_followed_since_before_the_record_is_of_the_set(databases: Databases) -> None:
+    made = found_again(databases)
+    made.settle()
+    made.databases[1].sql("STOP SLAVE", "SET gtid_domain_id = 7", *rows(range(500, 501)), "START SLAVE")
+    state = made.tend(1)
+    assert (bool(state.apart), state.older, made.record.unrelated) == (True, False, {})
+
+
+def test_what_an_unrelated_instance_has_acknowledged_counts(databases: Databases) -> None:
+    """It was taken for empty, and another one was promoted without those rows."""
+    made = found_again(databases)
+    first, second, third = made.databases
+    second.sql("SET gtid_domain_id = 7", *rows(range(500, 501)))
+    assert made.tend(1).older
+    wait_until(lambda: made.tend(0) and not made.record.alone)
+    third.sql("STOP SLAVE IO_THREAD")
+    first.sql(*INSERTS)
+    first.kill()
+    made.gone = {0}
+    with pytest.raises(Refused, match=f"db:2 lacks {len(INSERTS)} transactions"):
+        made.promote(2)
+
+
 def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedSet:
     """1 has crashed as the master, 2 has acknowledged alone, and the record is lost; by 0's data 1 is the master."""
     made = started(databases, 3)
@@ -311,6 +397,21 @@ def test_a_master_that_was_guessed_waits_for_all_others(databases: Databases) ->
     made.databases[2].start()
     made.gone = set()
     assert made.tend(2).older, "or `on_divergence: reseed` would replace the only copy of its rows"
+
+
+def test_no_third_instance_takes_over_from_a_wrong_guess(databases: Databases) -> None:
+    """The real master was kept out for what it has more, and the set went on without that."""
+    made = wrongly_guessed(databases, with_leftover=False)
+    made.databases[2].start()
+    made.gone = set()
+    state = made.tend(2)
+    assert (state.fit, state.broken) == (True, False)
+    for number in (1, 0):
+        with pytest.raises(Refused, match="db:2 has transactions that it lacks"):
+            made.promote(number)
+    made.promote(2)
+    made.settle()
+    wait_until(lambda: all(each.ids() >= ROWS for each in made.databases))
 
 
 def test_of_two_former_masters_that_have_parted_an_order_chooses_one(databases: Databases) -> None:

@@ -324,3 +324,11 @@ def test_a_replica_that_has_had_a_filter_lacks_rows_until_it_has_another_copy(
 def test_data_of_another_history_are_that_until_they_are_another_copy(disk: str, seed: str, unrelated: bool) -> None:
     marked = from_json(SetRecord(master=0).with_history(1, "a", "", apart=True).to_json())
     assert (1 in marked.with_history(1, disk, seed, apart=False).unrelated) is unrelated
+
+
+def test_going_back_keeps_out_an_instance_of_which_no_disk_is_on_record() -> None:
+    """It may have followed the master since before the record began."""
+    record = SetRecord(master=0, disks={0: "a"}).with_history(1, "b", "", apart=True)
+    copies = {0: ("", ""), 1: ("b", ""), 2: ("", "")}
+    assert record.gone_back_to(1, copies).unrelated == {0: ("a", ""), 2: ("", "")}
+    assert record.gone_back_to(2, copies) == record

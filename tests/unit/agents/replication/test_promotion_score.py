@@ -92,7 +92,30 @@ def test_one_that_is_kept_out_can_be_promoted_by_order_alone() -> None:
     """The scheduler asks nobody whose score is -INFINITY, whatever was ordered."""
     agent, ctx, broken = ReplicatedMariaDbAgent(), ActionContext("db", "n2", instance="db:1"), State(broken=True)
     assert agent._score(ctx, RECORD, broken) == "-INFINITY"
-    assert agent._score(replace(ctx, meta={"order_accept_loss": "anna"}), RECORD, broken) == 1
+    assert agent._score(replace(ctx, meta=accepted_of("db:1")), RECORD, broken) == 1
+    assert agent._score(replace(ctx, meta=accepted_of("db:2")), RECORD, broken) == "-INFINITY"
+
+
+def accepted_of(instance: str) -> dict[str, str]:
+    return {"order_accept_loss": "anna", "order_successor": instance}
+
+
+@pytest.mark.parametrize(("has_more", "passed_on"), [(True, "anna"), (False, "")])
+def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
+    monkeypatch: pytest.MonkeyPatch, has_more: bool, passed_on: str
+) -> None:
+    """The order for one instance had another one promoted, without what the first one had."""
+    agent, accepted = ReplicatedMariaDbAgent(), []
+
+    def refuse(_group: None, _until: float, accepted_by: str, **_: object) -> None:
+        accepted.append(accepted_by)
+        raise Refused("not this one", 1, has_more=has_more)
+
+    monkeypatch.setattr(mariadb_replicated, "promote", refuse)
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    for instance in ("db:1", "db:2", "db:0", "db:1"):
+        agent.promote(ActionContext("db", "n2", instance=instance, meta=accepted_of("db:2")))
+    assert accepted == ["", "anna", "", passed_on]
 
 
 @pytest.mark.parametrize(("instance", "node", "rc"), [("db:0", "n1", Ocf.RUNNING_PROMOTED), ("db:1", "n2", Ocf.OK)])

@@ -36,7 +36,9 @@ def test_the_master_itself_goes_on_whoever_is_missing() -> None:
 
 def test_the_further_of_two_is_promoted() -> None:
     heard = {1: has(10, 1), 2: has(222, 2)}
-    assert judge(THREE, 1, heard, {0: "db:0"}) == Refuse("db:1 lacks 212 transactions: promoting db:2 instead", 2)
+    assert judge(THREE, 1, heard, {0: "db:0"}) == Refuse(
+        "db:1 lacks 212 transactions: promoting db:2 instead", 2, has_more=True
+    )
     assert isinstance(judge(THREE, 2, heard, {0: "db:0"}), Promote)
 
 
@@ -65,7 +67,7 @@ def test_against_a_master_that_is_heard_its_own_position_counts() -> None:
     alone = SetRecord(0, 1, frozenset(), "no replica acknowledges")
     assert isinstance(judge(alone, 1, {0: has(10, 0), 1: has(10)}, {}), Promote)
     assert judge(alone, 1, {0: has(11, 0), 1: has(10)}, {}) == Refuse(
-        "db:1 lacks 1 transaction: promoting db:0 instead", 0
+        "db:1 lacks 1 transaction: promoting db:0 instead", 0, has_more=True
     )
 
 
