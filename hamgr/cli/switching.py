@@ -34,9 +34,17 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     if output == TEXT:
         click.echo(f"{answer.instance} on {answer.node} is to be promoted")
     deadline = time.monotonic() + order.timeout_s + _GRACE_S
-    if not _promoted(store, answer, deadline, before, earlier):
+    done = _promoted(store, answer, deadline, before, earlier)
+    if done != answer:
         why = _refused(store, answer, began) or "`hamgr events` says what happened"
-        raise CommandError(f"{answer.instance} was not promoted within {order.timeout_s:g} s: {why}", Exit.TIMEOUT)
+        if done is None:
+            raise CommandError(f"{answer.instance} was not promoted within {order.timeout_s:g} s: {why}", Exit.TIMEOUT)
+        told = f"{done.instance} on {done.node} was promoted in place of {answer.instance}: {why}"
+        if not order.accept_loss:  # with it, what was asked for is a master
+            raise CommandError(told, Exit.ERROR)
+        if output == TEXT:
+            click.echo(told)
+        answer = done
     away_s = _outage_s(store, began)
     while behind := not_in_step(before, _status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
@@ -69,25 +77,35 @@ def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:
     return "; ".join(f"{leaf.id}: {leaf.note or leaf.role}" for leaf in now.leaves() if leaf.id in missing)
 
 
-def _promoted(store: Store, order: Switched, deadline: float, before: StatusDoc, earlier: list[Event]) -> bool:
-    """Wait until the instance is the promoted one and nothing is under way any more, or only what has nothing to do
-    with it: all that ran before has run again for a moment.
+def _promoted(
+    store: Store, order: Switched, deadline: float, before: StatusDoc, earlier: list[Event]
+) -> Switched | None:
+    """Wait until the instance is promoted, or another one in its place, and nothing is under way any more, or only what
+    has nothing to do with it: all that ran before has run again for a moment. Which one it is; None: time is up.
 
     Raises CommandError when the leader has undone the order. earlier: what it had undone before.
     """
     ran, whole_at = _running(before), inf
+    former = {order.before, order.instance, *(each.instance for each in _masters(before, order))}
     while time.monotonic() < deadline:
         doc = _status(store)
-        found = next((leaf for leaf in doc.leaves() if leaf.id == order.instance), None)
-        is_promoted = found is not None and found.role == "Promoted" and order.node in found.nodes
-        whole_at = min(whole_at, time.monotonic()) if is_promoted and ran <= _running(doc) else inf
-        if is_promoted and (doc.transition is None or time.monotonic() - whole_at >= _WHOLE_S):
-            return True
+        masters = _masters(doc, order)
+        others = (each for each in masters if each.instance not in former)
+        found = order if order in masters else next(others, None)
+        whole_at = min(whole_at, time.monotonic()) if found and ran <= _running(doc) else inf
+        if found and (doc.transition is None or time.monotonic() - whole_at >= _WHOLE_S):
+            return found
         for event in _undone(store) if doc.transition is None else ():
             if event.resource == order.before and event not in earlier:
                 raise CommandError(f"{order.instance} was not promoted, all is as it was: {event.text}", Exit.ERROR)
         time.sleep(_LOOK_S)
-    return False
+    return None
+
+
+def _masters(doc: StatusDoc, order: Switched) -> list[Switched]:
+    """The promoted instances of the order's set, each as if it had been ordered."""
+    ours = (leaf for leaf in doc.leaves() if base_of(leaf.id) == base_of(order.instance) and leaf.role == "Promoted")
+    return [Switched(leaf.id, node, order.before) for leaf in ours for node in leaf.nodes]
 
 
 def _running(doc: StatusDoc) -> set[str]:

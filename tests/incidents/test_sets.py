@@ -37,6 +37,7 @@ LAG_S = 60
 AWAY_S = 60.0
 FILLER = "demo.filler"
 FILLER_MB = 200
+MARKED = "SELECT 1 FROM demo.marks WHERE text = 'before the record'"
 FOLLOWERS = "information_schema.processlist WHERE command = 'Binlog Dump'"
 
 
@@ -371,18 +372,23 @@ def _record_lost(stage: SetCluster) -> None:
     stage.order("enable", "mariadb-set")
 
 
+def _give_empty_disk(stage: SetCluster, claim: str) -> None:
+    """Once all have ended."""
+    stage.wait(lambda: not stage.pods(), 60, "all to end")
+    spec = stage.request("get", PVC.path(claim, NAMESPACE))["spec"]
+    del spec["volumeName"]
+    stage.request("delete", PVC.path(claim, NAMESPACE))
+    stage.request("patch", PVC.path(claim, NAMESPACE), {"metadata": {"finalizers": None}})
+    stage.request("post", PVC.collection(NAMESPACE), {"metadata": {"name": claim}, "spec": spec})
+
+
 def _disk_replaced(*, master: bool) -> Callable[[SetCluster], None]:
     """While all is stopped an instance gets an empty disk. It starts together with the one that has the data."""
 
     def strike(stage: SetCluster) -> None:
         name, began = _claim(stage.instance(master=master)), len(stage.events())
-        spec = stage.request("get", PVC.path(name, NAMESPACE))["spec"]
-        del spec["volumeName"]
         stage.order("disable", "mariadb-set")
-        stage.wait(lambda: not stage.pods(), 60, "all to end")
-        stage.request("delete", PVC.path(name, NAMESPACE))
-        stage.request("patch", PVC.path(name, NAMESPACE), {"metadata": {"finalizers": None}})
-        stage.request("post", PVC.collection(NAMESPACE), {"metadata": {"name": name}, "spec": spec})
+        _give_empty_disk(stage, name)
         stage.order("enable", "mariadb-set")
         stage.wait(lambda: stage.quiet() and len(stage.replicas()) == 1, PATIENCE_S, "both to run")
         assert not [each.text for each in stage.events()[began:] if " failed after " in each.text]
@@ -477,6 +483,61 @@ def test_a_pair(pair, number):
 @pytest.mark.parametrize("number", range(len(THREE)), ids=[one.name for one in THREE])
 def test_three(three, number):
     _played(three, THREE[number], number)
+
+
+def _mark(stage: SetCluster, text: str) -> None:
+    stage.ask("CREATE TABLE IF NOT EXISTS demo.marks (text VARCHAR(40) PRIMARY KEY)", master=True)
+    stage.ask(f"INSERT INTO demo.marks VALUES ('{text}')", master=True)
+
+
+def _marks(stage: SetCluster) -> set[str]:
+    return {text for (text,) in stage.ask("SELECT text FROM demo.marks", master=True)}
+
+
+def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
+    """The master's disk is lost with rows that only it had, and the order names the replica that has less."""
+    three.wait(three.quiet, PATIENCE_S, three.calm)
+    master, (behind, ahead) = three.instance(master=True), three.replicas()
+    _signal(three, behind, signal.SIGSTOP)
+    _mark(three, "on one replica")
+    three.wait(lambda: three.ask_pod(ahead, "SHOW TABLES FROM demo LIKE 'marks'"), 30, "the replica to apply it")
+    _signal(three, ahead, signal.SIGSTOP)
+    _mark(three, "on the master alone")
+    three.order("disable", "mariadb-set")
+    three.wait(lambda: uid_of(master) not in map(uid_of, three.pods()), 60, "the master to end")
+    for pod in (behind, ahead):
+        _signal(three, pod, signal.SIGKILL)
+    _give_empty_disk(three, _claim(master))
+    three.order("enable", "mariadb-set")
+
+    def running() -> dict[str, str]:
+        return {_claim(pod): _host(pod) for pod in three.pods() if is_ready(pod)}
+
+    three.wait(lambda: running().keys() >= {_claim(behind), _claim(ahead)}, PATIENCE_S, "the replicas to run")
+    three.wait(lambda: any("is awaited" in each.text for each in three.status().findings), 60, "a finding")
+    three.order("switchover", "mariadb-set", running()[_claim(behind)], "--accept-loss", "--yes")
+    three.wait_until_alike()
+    assert _claim(three.instance(master=True)) == _claim(ahead)
+    assert _marks(three) == {"on one replica"}
+
+
+def test_the_command_that_status_names_goes_back_to_data_from_before_the_record(three):
+    """Instance 0 has lost its disk and the set its record, so it has begun as a new one."""
+    three.wait_until_alike()
+    _mark(three, "before the record")
+    three.wait(lambda: all(three.ask_pod(pod, MARKED) for pod in three.replicas()), 30, "the replicas to have it")
+    three.order("disable", "mariadb-set")
+    _give_empty_disk(three, "data-mariadb-0")
+    three.put_record({})
+    three.order("enable", "mariadb-set")
+    three.wait(lambda: all("another history" in three.state(f"mariadb:{n}") for n in (1, 2)), PATIENCE_S, "status")
+    three.order(*three.state("mariadb:2").split("`")[1].split()[1:], "--yes")
+    assert _claim(three.instance(master=True)) == "data-mariadb-2"
+    assert "before the record" in _marks(three)
+    three.wait(lambda: "another history" in three.state("mariadb:0"), PATIENCE_S, "the new data to be kept out")
+    three.order("reseed", "mariadb:0")
+    three.wait_until_alike()
+    assert len(three.replicas()) == 2
 
 
 def _reseed_if_kept_out(stage: SetCluster, name: str, since: int) -> None:

@@ -64,7 +64,25 @@ def test_the_wait_is_for_the_clients_and_not_for_a_slow_start_of_something_else(
     monkeypatch.setattr(switching, "_status", lambda _: StatusDoc("test", resources=leaves, transition=under_way))
     monkeypatch.setattr(switching, "_WHOLE_S", 0.0)
     store: Any = None
-    assert switching._promoted(store, Switched("db:1", "n1", "db:0"), time.monotonic() + 0.5, before, []) is ends
+    order = Switched("db:1", "n1", "db:0")
+    assert switching._promoted(store, order, time.monotonic() + 0.5, before, []) == (order if ends else None)
+
+
+def test_the_wait_ends_when_another_instance_is_promoted_in_its_place(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The set had its master, and the command said 35 s later that it had failed."""
+
+    def switch(*, accept_loss: bool) -> Switched:
+        promoted = StatusDoc("test", resources=(ResourceStatus("db:2", role="Promoted", nodes=("n2",)),))
+        seen = iter([StatusDoc("test")])
+        monkeypatch.setattr(switching, "_status", lambda _: next(seen, promoted))
+        return switching.switch(store, Switchover("db", "n1", 0.1, accept_loss), "text")[0]
+
+    store: Any = None
+    monkeypatch.setattr(switching, "ask_through", lambda *_: Switched("db:1", "n1", ""))
+    monkeypatch.setattr(switching, "_events", lambda *_: [(0.0, Event("", "refused", "it lacks 2", resource="db:1"))])
+    assert switch(accept_loss=True) == Switched("db:2", "n2", "")
+    with pytest.raises(CommandError, match="db:2 on n2 was promoted in place of db:1: it lacks 2"):
+        switch(accept_loss=False)
 
 
 @pytest.mark.parametrize(
