@@ -89,7 +89,7 @@ from hamgr_agents.sql import (
     writing,
 )
 
-_MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 1000, 100, 10, 1, "-INFINITY"
+_HEIR, _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 100, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
@@ -588,10 +588,14 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """How gladly the instance is promoted, as the scheduler reads it. One that refuses says so when it is asked."""
         if record.master is None:
             return _FIRST if ctx.number == 0 else None
+        if self._is_refused(ctx):
+            return _NEVER
+        by_order = bool(self._accepted_by(ctx))
+        if by_order and ctx.meta["order_successor"] != ctx.instance:  # the order's location is not on its node
+            return _HEIR
         if record.master == ctx.number:
-            return _NEVER if self._is_refused(ctx) else _MASTER
-        by_order = bool(self._accepted_by(ctx))  # the scheduler asks nobody with _NEVER, whatever was ordered
-        if (state.broken and not by_order) or self._is_refused(ctx):
+            return _MASTER
+        if state.broken and not by_order:  # the scheduler asks nobody with _NEVER, whatever was ordered
             return _NEVER
         return _FIT if state.fit else _RELUCTANT
 

@@ -12,7 +12,7 @@ from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
 from hamgr_agents.replication.gtid import Position, highest
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
-from hamgr_agents.replication.recovery import Heard, Promote, judge
+from hamgr_agents.replication.recovery import CHOOSE, Heard, Promote, judge, left_behind, surpassing
 from hamgr_agents.replication.settings import ACCOUNTS
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -80,15 +80,14 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
                 _refuse_as_former_replica(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
                 _hear_all(group, master, look(session))
-            if master == group.me:
-                if not accepted_by:
-                    _compare(group, record, look(session))
+            if master == group.me and not accepted_by:
+                _compare(group, record, look(session))
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
-            if accepted_by and group.me in record.unrelated:
-                if last is None:
-                    _require_gone(group, record)
-                return _go_back(group, session, record, until, accepted_by)
+            if last is None and master != group.me:
+                _require_gone(group, record)
+            if accepted_by and (master == group.me or record.is_guess or group.me in record.unrelated):
+                return _by_order(group, session, record, until, accepted_by)
             if master is not None and last is not None:
                 return _take_over(group, session, master, last, until, accepted_by)
             return _succeed(group, session, record, until, accepted_by, patient=patient)
@@ -197,9 +196,11 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if group.me in record.unrelated or _have_parted(own, seen):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
-            raise Refused(f"{told}: {group.loss_order} goes on with those of {name}", master)
-        return _go_back(group, session, record, until, accepted_by)
+            raise Refused(f"{told}: {CHOOSE}", master)
+        return _by_order(group, session, record, until, accepted_by)
     if record.is_outdated(master_follows=seen.replication is not None):
+        if own.replication is not None and accepted_by:
+            return _by_order(group, session, record, until, accepted_by)
         if own.replication is not None:
             raise Refused(f"{name} and {old} have both followed another instance, which is awaited: {_OLDER}")
         has_all = not seen.state.beyond(own.state)  # what it has written itself, it need not wait for
@@ -225,31 +226,52 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     return Promoted(f"promoted {name}: it has all that {old} has written")
 
 
-def _go_back(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
-    """By order, to data that have parted from those of the master, which takes no writes. Raises Refused.
+def _by_order(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
+    """Where the record does not tell who has what, and an operator has chosen this one. No other master takes writes.
+    Raises Refused."""
+    name, was_master = group.names[group.me], record.master == group.me
+    unapplied = _apply_received(session, until)
+    own = look(session)
+    asked = [number for number in group.others() if number not in group.lost]
+    found = each_at_once(lambda number: _all_of(group, number), asked)
+    if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
+        raise writes
+    heard = {number: seen for number, seen in found.items() if isinstance(seen, Seen)}
+    if (better := surpassing(record, group.me, own, heard)) is not None:
+        told = f"{name} is not promoted: {group.name(better)} has all that it has, and more"
+        if group.me in record.unrelated:  # or it only seems so: they may have a third history
+            raise Refused(f"{told}: name its node, or else `hamgr reseed` it first", better)
+        raise Refused(told, better, has_more=True)
+    unheard = group.names.keys() - heard.keys() - {group.me}
+    losers = [group.name(number) for number in left_behind(record, group.me, own, heard, unheard)]
+    losses = [f"what only {' and '.join(losers)} {'has' if len(losers) == 1 else 'have'}"] if losers else []
+    losses += [f"what {name} has not applied: {unapplied}"] if unapplied else []
+    if was_master:
+        _go_on(group, session, record)
+    else:
+        _become_master(group, session, own, unheard)
+    lost = ", and ".join(losses)
+    how = f"who accepts to lose {lost}" if lost else "and no other instance has more"
+    return Promoted(f"promoted {name} by order of {accepted_by}, {how}", lost)
 
-    Positions of two histories say nothing of each other, so it is compared with those of its own alone."""
-    name, own = group.names[group.me], look(session)
-    for number, seen in each_at_once(group.look_at, [n for n in group.others() if n not in group.lost]).items():
-        if not isinstance(seen, Seen):
-            continue
-        if not seen.read_only:
-            raise Refused(f"{name} is not promoted: {group.name(number)} takes writes")
-        is_kin = number != record.master and (number in record.unrelated or group.me not in record.unrelated)
-        if is_kin and not own.state.beyond(seen.state) and not highest((own.written, own.has())).covers(seen.has()):
-            ways = "name its node, or else `hamgr reseed` it first"
-            raise Refused(f"{name} is not promoted: {group.name(number)} has all that it has, and more: {ways}", number)
-    lost = "what only the former master has"
-    if record.master not in (None, _FORMER):
-        lost = f"what only {group.name(record.master)} has"
-    if why := _apply_received(session, until):
-        lost += f", and of {name} {why}"
-    _become_master(group, session, look(session))
-    return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+
+def _all_of(group: Group, number: int) -> Seen:
+    """Another instance, with what it had received before a restart. Raises Refused of one that takes writes."""
+    with writing(group.locate(number), group.admit, _TURN_S) as session:
+        _refuse_beside(group, session, number)
+        with suppress(Unapplied):  # it could not be promoted with that either
+            rescue(session, _TURN_S, sure=False)
+        return look(session)
+
+
+def _refuse_beside(group: Group, session: Session, number: int) -> None:
+    """Raises Refused of an instance that takes writes: it is the master, whatever the record says."""
+    if not int(session.one("SELECT @@read_only")):
+        raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
 
 
 def _apply_received(session: Session, until: float) -> str:
-    """Before it follows nobody any more, which deletes the relay log: what cannot be applied of that; empty: nothing.
+    """Before it follows nobody any more, which deletes the relay log: why not all of that is applied; empty: it is.
     Raises StillApplying."""
     stop_receiving(session, master_lost=True)
     try:
@@ -260,7 +282,7 @@ def _apply_received(session: Session, until: float) -> str:
         apply_without_waiting(session)
     while (now := replication(session)) is not None and not applied(session, now.received, min(left(until), _SLICE_S)):
         if not now.sql:
-            return f"what it had received is not applied: {now.trouble}"
+            return now.trouble or "its applying thread is stopped"
         if left(until) <= 0:
             raise StillApplying("it is still applying what it had received")
     return ""
@@ -284,7 +306,6 @@ def _succeed(
     group: Group, session: Session, record: SetRecord, until: float, accepted_by: str, *, patient: bool
 ) -> Promoted:
     """Of a master that runs nowhere. Raises Refused."""
-    _require_gone(group, record)
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
@@ -295,7 +316,7 @@ def _succeed(
     except NotYet as error:
         if not accepted_by:
             raise
-        heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error))
+        heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error), apart=True)
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
     former = {_FORMER: "the former master (its claim has another disk now)"}
@@ -354,10 +375,9 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
 
 
 def _heard(group: Group, record: SetRecord, number: int) -> Heard:
-    """Raises Refused of one that takes writes: it is the master, whatever the record says."""
+    """Raises Refused of one that takes writes."""
     with writing(group.locate(number), group.admit, _TURN_S) as session:
-        if not int(session.one("SELECT @@read_only")):
-            raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
+        _refuse_beside(group, session, number)
         return _what_it_has(session, group, record, number, _TURN_S)
 
 
@@ -375,17 +395,18 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     seen = look(session)
     if seen.applies_and_waits():
         apply_without_waiting(session)
-    if number in record.armed and (seen.replication is None or not group.has_its_disk(record, number)):
+    is_blank = seen.replication is None and not (record.is_guess and seen.has())  # a guess arms the real master too
+    if number in record.armed and (is_blank or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
-        return Heard(group.names[number], Position(), _UNRELATED)
+        return Heard(group.names[number], Position(), _UNRELATED, apart=True)
     if apart := record.astray(number, seen.state):
-        return Heard(
-            group.names[number], Position(), f"it has transactions that the set went on without, up to {apart}"
-        )
+        told = f"it has transactions that the set went on without, up to {apart}"
+        return Heard(group.names[number], Position(), told, apart=True)
+    is_errant = not seen.has().covers(seen.written)
     if unapplied is not None:
-        return Heard(group.names[number], unapplied.has, str(unapplied))
-    return Heard(group.names[number], seen.has(), _why_not(seen, record, number))
+        return Heard(group.names[number], unapplied.has, str(unapplied), is_errant)
+    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant)
 
 
 def _why_not(seen: Seen, record: SetRecord, number: int) -> str:

@@ -7,20 +7,26 @@ record does not say ``alone``, on one of the armed replicas. All of those have t
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 
 from hamgr_agents.replication.gtid import Position, highest
 from hamgr_agents.replication.record import LOST, SetRecord
+from hamgr_agents.replication.view import Seen
+
+CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE: take the one that was the master last"
+"""What to do where instances have parted, and nothing tells which of them clients have written to."""
 
 
 @dataclass(frozen=True, slots=True)
 class Heard:
-    """What an instance has, applied or received. ``trouble``: why it cannot be promoted, whatever it has."""
+    """What an instance has, applied or received. ``trouble``: why it cannot be promoted, whatever it has.
+    apart: it has more than ``has`` tells, which no other instance may have."""
 
     name: str
     has: Position = field(default_factory=Position)
     trouble: str = ""
+    apart: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +60,12 @@ def judge(
     """
     own = heard[me]
     if own.trouble and not (accepted_by and all(each.trouble for each in heard.values())):
-        return Refuse(f"{own.name} is not promoted: {own.trouble}", _furthest(heard))
+        better = _furthest(heard)
+        has_more = better is not None and not own.apart and heard[better].has.covers(own.has)
+        told = f"{own.name} is not promoted: {own.trouble}"
+        if accepted_by and better is not None and not has_more:
+            told += f"; {heard[better].name} can be, if you name its node"
+        return Refuse(told, better, has_more)
     if record.master == me:
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
@@ -79,6 +90,32 @@ def judge(
     else:
         lost = "whatever only they have who were not heard" if awaited else f"what it has not applied: {own.trouble}"
     return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+
+
+def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]) -> int | None:
+    """Where an operator has chosen ``me``, which has applied all: the furthest of those that have all its transactions
+    and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that."""
+    has = highest((own.written, own.has()))
+    given_up = set() if me in record.unrelated else {*record.replaced, *record.unheard}
+
+    def has_more(seen: Seen) -> bool:
+        is_applying = seen.replication is not None and seen.replication.sql and seen.has() != seen.applied
+        return not has.covers(seen.has()) and (is_applying or not own.state.beyond(seen.state))
+
+    found = [n for n, seen in others.items() if n not in given_up and _are_related(record, me, n) and has_more(seen)]
+    return max(found, key=lambda number: has.lacks(others[number].has()), default=None)
+
+
+def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen], unheard: Set[int]) -> list[int]:
+    """Which instances have transactions that ``me`` has not, or may have."""
+    apart = {n for n, seen in others.items() if seen.state.beyond(own.state) or not own.has().covers(seen.has())}
+    apart |= {number for number in others if not _are_related(record, me, number)}
+    return sorted(apart | unheard)
+
+
+def _are_related(record: SetRecord, one: int, other: int) -> bool:
+    """Whether their GTIDs can be compared: those of two histories say nothing of each other."""
+    return (one in record.unrelated) == (other in record.unrelated)
 
 
 def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int, str]) -> str:

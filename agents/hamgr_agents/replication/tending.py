@@ -12,6 +12,7 @@ from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, n
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import LOST, SetRecord
+from hamgr_agents.replication.recovery import CHOOSE
 from hamgr_agents.replication.settings import report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -322,10 +323,9 @@ def tend_replica(group: Group, since: Since) -> State:
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     apart = seen.state.beyond(master.state) or record.astray(group.me, seen.state)
     if apart and record.is_guess and master.read_only:  # it may be the real master
-        told = f"has transactions that {group.name(record.master)} never had, and {LOST}"
-        fit = seen.replication is None
-        return State(f"{told}; if nobody is promoted: {group.loss_order}", "nobody was promoted yet", fit=fit)
+        return _beside_a_guess(group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
+        _disarm(group, record, seen)
         return _unrelated(group, record, apart or seen.state, master.state)
     if apart:
         return _diverged(group, record, apart, master.state)
@@ -371,6 +371,24 @@ def _is_unrelated(group: Group, record: SetRecord, *, apart: bool) -> bool:
         return False
     disk, seed = group.disk(group.me), group.seed(group.me)
     return group.me in group.update(lambda now: now.with_history(group.me, disk, seed, apart=apart)).unrelated
+
+
+def _disarm(group: Group, record: SetRecord, seen: Seen) -> None:
+    """One that is kept out is no second copy. What it may have acknowledged until now is on the master's disk."""
+    if seen.replication is not None and seen.replication.io != "No":
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            stop_receiving(session)
+    if group.me in record.armed:
+        why = f"{group.names[group.me]} has just been kept out"
+        group.update(lambda now: replace(now.disarmed(group.me), alone=now.alone or why))
+
+
+def _beside_a_guess(guessed: str, seen: Seen, master: Seen) -> State:
+    """Of an instance with transactions that the guessed master never had."""
+    told = f"{LOST}; it has transactions that {guessed} never had, up to {seen.state.beyond(master.state)}"
+    if lacking := master.state.beyond(seen.state):
+        told += f", and lacks some of {guessed}, up to {lacking}"
+    return State(f"{told}. If nobody is promoted, {CHOOSE}", "nobody was promoted yet", fit=seen.replication is None)
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:

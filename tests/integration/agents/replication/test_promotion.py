@@ -307,11 +307,11 @@ def of_three_begun_anew(databases: Databases, third_has: str) -> ReplicatedSet:
     return made
 
 
-@pytest.mark.parametrize("master_answers", [True, False])
+@pytest.mark.parametrize(("third_has", "master_answers"), [("applied", False), ("received", True)])
 def test_an_order_does_not_go_back_to_less_than_another_instance_has(
-    databases: Databases, master_answers: bool
+    databases: Databases, third_has: str, master_answers: bool
 ) -> None:
-    made = of_three_begun_anew(databases, "applied")
+    made = of_three_begun_anew(databases, third_has)
     made.demote(0)
     if not master_answers:
         made.databases[0].kill()
@@ -350,15 +350,26 @@ def test_what_an_unrelated_instance_has_acknowledged_counts(databases: Databases
     """It was taken for empty, and another one was promoted without those rows."""
     made = found_again(databases)
     first, second, third = made.databases
-    second.sql("SET gtid_domain_id = 7", *rows(range(500, 501)))
-    assert made.tend(1).older
     wait_until(lambda: made.tend(0) and not made.record.alone)
     third.sql("STOP SLAVE IO_THREAD")
     first.sql(*INSERTS)
+    second.sql("SET gtid_domain_id = 7", *rows(range(500, 501)))
+    assert made.tend(1).older
     first.kill()
     made.gone = {0}
-    with pytest.raises(Refused, match=f"db:2 lacks {len(INSERTS)} transactions"):
+    with pytest.raises(Refused, match="the disk of db:0 is awaited"):
         made.promote(2)
+
+
+def test_an_unrelated_instance_keeps_no_replica_from_taking_over(databases: Databases) -> None:
+    """A record that is made anew arms all, and its own GTIDs looked like rows that the others lack."""
+    made = found_again(databases)
+    made.databases[1].sql("STOP SLAVE", "RESET SLAVE ALL", *rows(range(500, 550)))
+    assert made.tend(1).older
+    wait_until(lambda: made.tend(0) and not made.record.alone)
+    made.databases[0].kill()
+    made.gone = {0}
+    assert made.promote(2).reason == "promoted db:2: it has all that was acknowledged"
 
 
 def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedSet:
@@ -414,6 +425,48 @@ def test_no_third_instance_takes_over_from_a_wrong_guess(databases: Databases) -
     wait_until(lambda: all(each.ids() >= ROWS for each in made.databases))
 
 
+@pytest.mark.parametrize(("lost", "named"), [(0, 1), (1, 0)])
+def test_an_order_beside_a_guess_passes_to_the_real_master(databases: Databases, lost: int, named: int) -> None:
+    made = wrongly_guessed(databases, with_leftover=False)
+    made.databases[lost].kill()
+    made.databases[2].start()
+    made.gone = {lost}
+    with pytest.raises(Refused, match=f"db:{lost} is awaited"):
+        made.promote(2)
+    with pytest.raises(Refused, match="db:2 has all that it has, and more") as refused:
+        made.promote(named, accepted_by="anna")
+    assert (refused.value.better, refused.value.has_more) == (2, True)
+    assert made.promote(2, accepted_by="anna").lost == f"what only db:{lost} has"
+
+
+def test_a_guess_that_was_a_replica_applies_what_it_had_received(databases: Databases) -> None:
+    """The master's disk is lost with the record, so that is the last copy."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    second.sql(*rows(range(100, 105)))
+    wait_until(lambda: 104 in first.ids() & third.ids())
+    first.kill()
+    made.gone = {0}
+    made.demote(1)
+    made.promote(2)
+    made.settle()
+    second.sql("STOP SLAVE SQL_THREAD")
+    third.sql(*INSERTS)
+    third.kill()
+    second.kill()
+    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
+    first.start()
+    with pytest.raises(Refused, match="db:1 is awaited"):
+        made.promote(0)
+    second.start()
+    made.gone = {2}
+    assert made.promote(1, accepted_by="anna").lost == "what only db:2 has"
+    assert second.ids() >= ROWS
+
+
 def test_of_two_former_masters_that_have_parted_an_order_chooses_one(databases: Databases) -> None:
     made = wrongly_guessed(databases, with_leftover=True)
     made.databases[2].start()
@@ -422,7 +475,8 @@ def test_of_two_former_masters_that_have_parted_an_order_chooses_one(databases: 
         made.promote(1)
     with pytest.raises(Refused, match=r"each have transactions .* --accept-loss"):
         made.promote(2)
-    made.promote(2, accepted_by="anna")
+    assert "lacks some of db:1" in made.tend(2).told, "or it would seem to be the one to go on with"
+    assert made.promote(2, accepted_by="anna").lost == "what only db:1 has"
     assert made.databases[2].ids() >= ROWS
     assert not made.look(2).read_only
 

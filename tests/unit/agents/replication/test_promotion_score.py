@@ -118,6 +118,15 @@ def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
     assert accepted == ["", "anna", "", passed_on]
 
 
+def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    """That one has another disk, say, and is refused each time."""
+    agent, meta = ReplicatedMariaDbAgent(), accepted_of("db:2")
+    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True)))
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
+    assert [score(agent, ActionContext("db", "n1", instance=f"db:{n}", meta=meta)) for n in (0, 1)] == [1000, 2000]
+
+
 @pytest.mark.parametrize(("instance", "node", "rc"), [("db:0", "n1", Ocf.RUNNING_PROMOTED), ("db:1", "n2", Ocf.OK)])
 def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: str, rc: Ocf) -> None:
     """For a moment it is not there. All instances of the set were stopped for that."""

@@ -72,7 +72,7 @@ def test_against_a_master_that_is_heard_its_own_position_counts() -> None:
 
 
 def test_one_in_trouble_is_promoted_by_order_alone_and_where_nobody_else_is_left() -> None:
-    errant = has(10, 1, "it has transactions of its own")
+    errant = Heard("db:1", position("0-1-10"), "it has transactions of its own", apart=True)
     assert isinstance(judge(PAIR, 1, {1: errant}, {0: "db:0"}), Refuse)
     assert judge(THREE, 1, {1: errant, 2: has(10, 2)}, {0: "db:0"}) == Refuse(
         "db:1 is not promoted: it has transactions of its own", 2
@@ -170,3 +170,11 @@ def test_the_record_is_kept_as_it_is() -> None:
     assert from_json({}) == SetRecord()
     with pytest.raises(ValueError, match="cannot be read"):
         from_json({"armed": ["x"]})
+
+
+@pytest.mark.parametrize("apart", [False, True])
+def test_an_order_for_one_in_trouble_passes_on_unless_it_has_something_of_its_own(apart: bool) -> None:
+    heard = {1: Heard("db:1", position("0-1-5"), "it is broken", apart), 2: has(10, 2)}
+    refused = judge(THREE, 1, heard, {0: "db:0"}, accepted_by="anna")
+    assert isinstance(refused, Refuse)
+    assert (refused.better, refused.has_more, "name its node" in refused.reason) == (2, not apart, apart)
