@@ -229,39 +229,52 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
 def _by_order(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
     """Where the record does not tell who has what, and an operator has chosen this one. No other master takes writes.
     Raises Refused."""
-    name, was_master = group.names[group.me], record.master == group.me
+    name = group.names[group.me]
     unapplied = _apply_received(session, until)
+    if unapplied is not None and unapplied.is_slow:
+        raise StillApplying(f"{name} is still applying what it had received")
     own = look(session)
-    asked = [number for number in group.others() if number not in group.lost]
-    found = each_at_once(lambda number: _all_of(group, number), asked)
-    if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
-        raise writes
-    heard = {number: seen for number, seen in found.items() if isinstance(seen, Seen)}
+    heard, in_doubt = _hear_out(group, own)
     if (better := surpassing(record, group.me, own, heard)) is not None:
         told = f"{name} is not promoted: {group.name(better)} has all that it has, and more"
         if group.me in record.unrelated:  # or it only seems so: they may have a third history
             raise Refused(f"{told}: name its node, or else `hamgr reseed` it first", better)
         raise Refused(told, better, has_more=True)
-    unheard = group.names.keys() - heard.keys() - {group.me}
-    losers = [group.name(number) for number in left_behind(record, group.me, own, heard, unheard)]
-    losses = [f"what only {' and '.join(losers)} {'has' if len(losers) == 1 else 'have'}"] if losers else []
-    losses += [f"what {name} has not applied: {unapplied}"] if unapplied else []
-    if was_master:
+    behind = left_behind(record, group.me, own, heard, in_doubt)
+    if record.master == group.me:
+        group.update(lambda now: now.gone_on_without(behind, str(own.written), own.state))
         _go_on(group, session, record)
     else:
-        _become_master(group, session, own, unheard)
-    lost = ", and ".join(losses)
+        _become_master(group, session, own, behind)
+    names = " and ".join(map(group.name, behind))
+    losses = [f"what only {names} {'has' if len(behind) == 1 else 'have'}"] if behind else []
+    lost = ", and ".join(losses if unapplied is None else [*losses, f"what it has not applied: {unapplied}"])
     how = f"who accepts to lose {lost}" if lost else "and no other instance has more"
     return Promoted(f"promoted {name} by order of {accepted_by}, {how}", lost)
 
 
-def _all_of(group: Group, number: int) -> Seen:
-    """Another instance, with what it had received before a restart. Raises Refused of one that takes writes."""
-    with writing(group.locate(number), group.admit, _TURN_S) as session:
-        _refuse_beside(group, session, number)
-        with suppress(Unapplied):  # it could not be promoted with that either
-            rescue(session, _TURN_S, sure=False)
-        return look(session)
+def _hear_out(group: Group, own: Seen) -> tuple[dict[int, Seen], set[int]]:
+    """The others, once they have applied what they have received: only then do GTIDs tell whose history that is. And
+    who may have more than is seen. Raises Refused."""
+    in_doubt = group.names.keys() - {group.me}
+
+    def hear(number: int) -> Seen:
+        with writing(group.locate(number), group.admit, _TURN_S) as session:
+            _refuse_beside(group, session, number)
+            unapplied = _apply_received(session, time.monotonic() + _TURN_S)
+            matters = unapplied is not None and not own.has().covers(unapplied.has)
+            if unapplied is not None and matters and unapplied.is_slow:
+                told = f"{group.name(number)} may have more, and is still applying it"
+                raise StillApplying(f"{group.names[group.me]} is not promoted yet: {told}")
+            seen = look(session)
+        if not matters:
+            in_doubt.discard(number)
+        return seen
+
+    found = each_at_once(hear, [number for number in group.others() if number not in group.lost])
+    if refused := next((each for each in found.values() if isinstance(each, Refused)), None):
+        raise refused
+    return {number: seen for number, seen in found.items() if isinstance(seen, Seen)}, in_doubt
 
 
 def _refuse_beside(group: Group, session: Session, number: int) -> None:
@@ -270,22 +283,21 @@ def _refuse_beside(group: Group, session: Session, number: int) -> None:
         raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
 
 
-def _apply_received(session: Session, until: float) -> str:
-    """Before it follows nobody any more, which deletes the relay log: why not all of that is applied; empty: it is.
-    Raises StillApplying."""
+def _apply_received(session: Session, until: float) -> Unapplied | None:
+    """Have it receive no more and apply what it has, also from before a restart; None: that is done."""
     stop_receiving(session, master_lost=True)
     try:
         rescue(session, left(until), sure=False)
     except Unapplied as error:
-        return str(error)
+        return error
     if look(session).applies_and_waits():
         apply_without_waiting(session)
     while (now := replication(session)) is not None and not applied(session, now.received, min(left(until), _SLICE_S)):
         if not now.sql:
-            return now.trouble or "its applying thread is stopped"
+            return Unapplied(now.trouble or "its applying thread is stopped", now.received)
         if left(until) <= 0:
-            raise StillApplying("it is still applying what it had received")
-    return ""
+            return Unapplied("", now.received)
+    return None
 
 
 def _have_parted(own: Seen, master: Seen) -> bool:
@@ -332,7 +344,9 @@ def _succeed(
             raise Refused(why, record.master)
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
-    _become_master(group, session, look(session), missing.keys())
+    own = look(session)
+    keeps = highest((own.written, own.applied))
+    _become_master(group, session, own, {*missing, *(n for n, each in heard.items() if not keeps.covers(each.has))})
     return Promoted(judged.reason, judged.lost)
 
 
@@ -405,8 +419,9 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         return Heard(group.names[number], Position(), told, apart=True)
     is_errant = not seen.has().covers(seen.written)
     if unapplied is not None:
-        return Heard(group.names[number], unapplied.has, str(unapplied), is_errant)
-    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant)
+        return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied)
+    stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
+    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant, stuck_at)
 
 
 def _why_not(seen: Seen, record: SetRecord, number: int) -> str:

@@ -44,7 +44,7 @@ class SetRecord:
     alone: str = ""  # why some acknowledged transactions may be on the master's disk only; empty: none are
     replaced: Mapping[int, str] = field(default_factory=dict)  # former masters that have not rejoined, and by which
     # failover they were replaced: TERM@POSITION, where the next one began
-    unheard: Mapping[int, str] = field(default_factory=dict)  # who did not answer at a promotion, nor followed since,
+    unheard: Mapping[int, str] = field(default_factory=dict)  # who was left behind at a promotion, nor followed since,
     # and which: SERVER@POSITION, who was promoted and where it began
     handover: Handover | None = None
     disks: Mapping[int, str] = field(default_factory=dict)  # with which disk each last had its part
@@ -102,7 +102,7 @@ class SetRecord:
     ) -> SetRecord:
         """``number`` is the master from now on; its predecessor has to rejoin. alone: of a new one, to which nobody
         acknowledges yet. at, state: where it begins, and who has written what until there. unheard: who was not asked
-        what it has. One that was the master already goes on with the replicas that it had, and one that was it before
+        what it has, or has more. One that was the master already goes on with the replicas that it had, and one that was it before
         with those that were told to follow nobody else since."""
         if self.master == number and self.has_its_disk(number, disk):
             return replace(self, handover=None, anew=False).with_disk(number, disk)
@@ -116,6 +116,11 @@ class SetRecord:
         armed = frozenset(replica for replica, master in told.items() if master == number)
         found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
         return self._carried_on(found, number).with_disk(number, disk)
+
+    def gone_on_without(self, numbers: Iterable[int], at: str, state: Writers) -> SetRecord:
+        """The master goes on by order, though these may have more. at, state: as in `promoted`."""
+        began = f"{server_id(self.master or 0)}@{at}"
+        return replace(self, unheard={**self.unheard, **{n: self._missed(n, state, began) for n in numbers}})
 
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""

@@ -21,12 +21,14 @@ CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE
 @dataclass(frozen=True, slots=True)
 class Heard:
     """What an instance has, applied or received. ``trouble``: why it cannot be promoted, whatever it has.
-    apart: it has more than ``has`` tells, which no other instance may have."""
+    apart: it has more than ``has`` tells, which no other instance may have. stuck_at: how far it has applied, if it
+    gets no further."""
 
     name: str
     has: Position = field(default_factory=Position)
     trouble: str = ""
     apart: bool = False
+    stuck_at: Position | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,16 +58,19 @@ def judge(
 ) -> Promote | Refuse:
     """Whether instance ``me`` may be promoted. ``missing``: who was not heard, and how it is called.
 
-    accepted_by: the operator who has ordered to go on whatever is lost. Then one in trouble will do where all are.
+    accepted_by: the operator who has ordered to go on whatever is lost. Then one in trouble will do, unless another
+    one in none has as much.
     """
     own = heard[me]
-    if own.trouble and not (accepted_by and all(each.trouble for each in heard.values())):
-        better = _furthest(heard)
-        has_more = better is not None and not own.apart and heard[better].has.covers(own.has)
+    better = _furthest(heard)
+    if own.trouble:
         told = f"{own.name} is not promoted: {own.trouble}"
-        if accepted_by and better is not None and not has_more:
-            told += f"; {heard[better].name} can be, if you name its node"
-        return Refuse(told, better, has_more)
+        if not accepted_by:
+            return Refuse(told, better)
+        keeps = own.has if own.stuck_at is None else own.stuck_at
+        if better is not None and heard[better].has and heard[better].has.covers(keeps):
+            other = f"; {heard[better].name} can be, if you name its node" if own.apart else ""
+            return Refuse(told + other, better, has_more=not own.apart)
     if record.master == me:
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
@@ -75,8 +80,7 @@ def judge(
     if record.master not in heard:
         everything = highest(each.has for each in heard.values())
     lacking = own.has.lacks(everything)
-    better = _furthest(heard)
-    if lacking and better is not None and better != me:
+    if lacking and better is not None and better != me and not own.trouble:
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
         return Refuse(told, better, has_more=True)
     if not lacking and not awaited and not own.trouble:
@@ -95,22 +99,26 @@ def judge(
 def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]) -> int | None:
     """Where an operator has chosen ``me``, which has applied all: the furthest of those that have all its transactions
     and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that."""
-    has = highest((own.written, own.has()))
+    has = highest((own.written, own.applied))
     given_up = set() if me in record.unrelated else {*record.replaced, *record.unheard}
 
     def has_more(seen: Seen) -> bool:
-        is_applying = seen.replication is not None and seen.replication.sql and seen.has() != seen.applied
-        return not has.covers(seen.has()) and (is_applying or not own.state.beyond(seen.state))
+        return not has.covers(_kept(seen)) and not own.state.beyond(seen.state)
 
     found = [n for n, seen in others.items() if n not in given_up and _are_related(record, me, n) and has_more(seen)]
-    return max(found, key=lambda number: has.lacks(others[number].has()), default=None)
+    return max(found, key=lambda number: has.lacks(_kept(others[number])), default=None)
 
 
-def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen], unheard: Set[int]) -> list[int]:
+def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen], in_doubt: Set[int]) -> list[int]:
     """Which instances have transactions that ``me`` has not, or may have."""
     apart = {n for n, seen in others.items() if seen.state.beyond(own.state) or not own.has().covers(seen.has())}
     apart |= {number for number in others if not _are_related(record, me, number)}
-    return sorted(apart | unheard)
+    return sorted(apart | in_doubt)
+
+
+def _kept(seen: Seen) -> Position:
+    """What it would have of the set's transactions as the master."""
+    return seen.has() if seen.replication is None else seen.applied
 
 
 def _are_related(record: SetRecord, one: int, other: int) -> bool:

@@ -26,6 +26,7 @@ _EVENTS_A_PAGE = 4096
 _LARGEST_EVENT = 2**30
 _PAUSE_S = 0.01
 _PARTING_S = 0.05
+_SLOW = "it takes longer"
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
 _CLIENTS = (
@@ -41,11 +42,11 @@ class NotYet(Exception):
 
 
 class Unapplied(NotYet):
-    """A server has received what it cannot apply, or not in time. has: up to where it has everything."""
+    """A server has received what it cannot apply, or not in time (``is_slow``). has: up to where it has everything."""
 
-    def __init__(self, reason: str, has: Position) -> None:
-        super().__init__(reason)
-        self.has = has
+    def __init__(self, why: str, has: Position) -> None:
+        super().__init__(f"what it had received is not applied: {why or _SLOW}")
+        self.has, self.is_slow = has, why in ("", _SLOW)
 
 
 @dataclass(frozen=True, slots=True)
@@ -365,7 +366,7 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if sure and found.unread:  # half an event at its end, which nobody was told of, looks like damage before that
         raise NotYet(f"what it had received cannot be read to its end (relay log {found.unread})")
     if why:
-        raise Unapplied(f"what it had received is not applied: {why}", highest((have, found.whole)))
+        raise Unapplied(why, highest((have, found.whole)))
     return have.lacks(found.whole)
 
 
@@ -399,7 +400,7 @@ def _why_unapplied(session: Session, end: Position, until: float) -> str:
     while not applied(session, end, min(max(until - time.monotonic(), 0.0), _SLICE_S)):
         now = replication(session)
         if now is None or not now.sql or time.monotonic() >= until:
-            return (now.trouble if now else "") or "it takes longer"
+            return (now.trouble if now else "") or _SLOW
     return ""
 
 

@@ -17,8 +17,8 @@ from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
-from hamgr_agents.replication import steps, tending
-from hamgr_agents.replication.promotion import Refused, note_events, promote
+from hamgr_agents.replication import promotion, steps, tending
+from hamgr_agents.replication.promotion import Refused, StillApplying, note_events, promote
 from hamgr_agents.replication.settings import INIT_FILE, replica_account
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master
@@ -479,6 +479,70 @@ def test_of_two_former_masters_that_have_parted_an_order_chooses_one(databases: 
     assert made.promote(2, accepted_by="anna").lost == "what only db:1 has"
     assert made.databases[2].ids() >= ROWS
     assert not made.look(2).read_only
+
+
+def parted_by_order(databases: Databases) -> ReplicatedSet:
+    """0 has acknowledged ROWS alone and died, and 1 was promoted by order. 2 follows that one; 0 is back."""
+    made = started(databases, 3)
+    first, *others = made.databases
+    wait_until(lambda: all(made.look(number).applied.covers(made.look(0).written) for number in (1, 2)))
+    for each in others:
+        each.sql("STOP SLAVE IO_THREAD")
+    wait_until(lambda: made.tend(0) and not made.look(0).waits)
+    first.sql(*INSERTS)
+    first.kill()
+    made.gone = {0}
+    made.promote(1, accepted_by="anna")
+    made.settle()
+    first.start()
+    made.gone = set()
+    return made
+
+
+def test_an_order_does_not_pass_to_a_lagging_replica_of_the_other_history(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made = parted_by_order(databases)
+    monkeypatch.setattr(promotion, "_TURN_S", 0.5)
+    with made.databases[2].session() as dump:
+        dump.run("LOCK TABLES app.t READ")
+        made.databases[1].sql(*rows(range(200, 240)))
+        made.demote(1)
+        with pytest.raises(StillApplying, match="db:2 may have more"):
+            made.promote(0, accepted_by="anna")
+    wait_until(lambda: 239 in made.databases[2].ids())
+    assert made.promote(0, accepted_by="anna").lost == "what only db:1 and db:2 have"
+
+
+def fails_over_to(made: ReplicatedSet, master: int, replica: int, left_behind: int) -> None:
+    """The master dies after rows that the replica has acknowledged; the one left behind has higher GTIDs."""
+    wait_until(lambda: made.tend(replica) and made.tend(master) and made.record.armed == {replica})
+    wait_until(lambda: made.tend(master) and not made.record.alone)
+    made.databases[master].sql(*rows(range(300, 301)))
+    made.databases[master].kill()
+    made.gone = {master}
+    if made.databases[left_behind].process is None:
+        made.databases[left_behind].start()
+    with pytest.raises(Refused, match="that the set went on without"):
+        made.promote(left_behind)
+    assert "it has all that was acknowledged" in made.promote(replica).reason
+    assert 300 in made.databases[replica].ids()
+
+
+def test_no_failover_goes_to_the_history_that_an_order_has_left(databases: Databases) -> None:
+    made = parted_by_order(databases)
+    made.databases[2].sql("STOP SLAVE IO_THREAD")
+    wait_until(lambda: made.tend(1) and not made.look(1).waits)
+    made.databases[1].sql(*rows(range(200, 240)))
+    made.demote(1)
+    made.promote(0, accepted_by="anna")
+    fails_over_to(made, 0, 2, left_behind=1)
+
+
+def test_no_failover_goes_to_the_real_master_that_a_guess_has_gone_on_without(databases: Databases) -> None:
+    made = wrongly_guessed(databases, with_leftover=False)
+    made.promote(1, accepted_by="anna")
+    fails_over_to(made, 1, 0, left_behind=2)
 
 
 def test_a_former_replica_is_known_under_another_name_of_the_cluster(databases: Databases) -> None:

@@ -178,3 +178,11 @@ def test_an_order_for_one_in_trouble_passes_on_unless_it_has_something_of_its_ow
     refused = judge(THREE, 1, heard, {0: "db:0"}, accepted_by="anna")
     assert isinstance(refused, Refuse)
     assert (refused.better, refused.has_more, "name its node" in refused.reason) == (2, not apart, apart)
+
+
+@pytest.mark.parametrize(("other_has", "is_promoted"), [("", True), ("0-1-4", True), ("0-1-5", False)])
+def test_an_order_promotes_one_in_trouble_where_the_other_has_less(other_has: str, is_promoted: bool) -> None:
+    """The other one has an empty disk, or one of a snapshot, and was advised in place of the only data."""
+    stuck = Heard("db:1", position("0-1-9"), "it is broken", stuck_at=position("0-1-5"))
+    judged = judge(THREE, 1, {1: stuck, 2: Heard("db:2", position(other_has))}, {0: "db:0"}, accepted_by="anna")
+    assert isinstance(judged, Promote) is is_promoted
