@@ -102,8 +102,8 @@ class SetRecord:
     ) -> SetRecord:
         """``number`` is the master from now on; its predecessor has to rejoin. alone: of a new one, to which nobody
         acknowledges yet. at, state: where it begins, and who has written what until there. unheard: who was not asked
-        what it has, or has more. One that was the master already goes on with the replicas that it had, and one that was it before
-        with those that were told to follow nobody else since."""
+        what it has, or has more. One that was the master already goes on with the replicas that it had, and one that
+        was it before with those that were told to follow nobody else since."""
         if self.master == number and self.has_its_disk(number, disk):
             return replace(self, handover=None, anew=False).with_disk(number, disk)
         term = self.term + 1
