@@ -76,6 +76,9 @@ soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: no
 incidents: setup ## master and slave on MariaDB through their incidents, each with its outcome; the other examples (PYTEST_ARGS="-k switchover")
 	@$(BIN)/pytest -q -s tests/incidents $(PYTEST_ARGS)
 
+campaign-histories: setup ## N (100) random histories of a replicated set on real servers: crashes, monitors, switchovers, accepted losses; about 6 s each (SEED=123 N=1 plays one again)
+	@HAMGR_HISTORIES=$(or $(N),100) HAMGR_SEED=$(or $(SEED),0) $(BIN)/pytest -q -n $(or $(JOBS),2) tests/integration/agents/replication/test_histories.py
+
 campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each
 	@$(BIN)/python -m hamgr_sandbox.campaign.bugs $(BUG)
 

@@ -586,11 +586,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def _score(self, ctx: ActionContext, record: SetRecord, state: State) -> int | str | None:
         """How gladly the instance is promoted, as the scheduler reads it. One that refuses says so when it is asked."""
-        if record.master is None:
+        by_order = bool(self._accepted_by(ctx))
+        if record.master is None and not by_order:
             return _FIRST if ctx.number == 0 else None
         if self._is_refused(ctx):
             return _NEVER
-        by_order = bool(self._accepted_by(ctx))
         if by_order and ctx.meta["order_successor"] != ctx.instance:  # the order's location is not on its node
             return _HEIR
         if record.master == ctx.number:

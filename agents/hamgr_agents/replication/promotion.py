@@ -37,6 +37,7 @@ _TURN_S = 5.0
 _PAUSE_S = 0.02
 _OLDER = "the record of the set is older than its servers"
 _UNRELATED = "its data have another history than the master's"
+_UNSEEN = "nobody has compared its data with the master's"
 _FORMER = -1  # stands for a master whose disk was replaced by another one: it will not come back
 
 
@@ -86,7 +87,7 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
             last = None if asked is None else asked.result()
             if last is None and master != group.me:
                 _require_gone(group, record)
-            if accepted_by and (master == group.me or record.is_guess or group.me in record.unrelated):
+            if accepted_by and (record.master in (None, group.me) or record.is_guess or group.me in record.unrelated):
                 return _by_order(group, session, record, until, accepted_by)
             if master is not None and last is not None:
                 return _take_over(group, session, master, last, until, accepted_by)
@@ -220,6 +221,8 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     errant = f"has transactions that {old} never had, up to {apart}"
     if apart and not accepted_by:
         raise Refused(f"{name} {errant}: {old} goes on", master)
+    if apart and seen.state.beyond(own.state):  # only by their numbers has it the master's
+        return _by_order(group, session, record, until, accepted_by)
     _become_master(group, session, own)
     if apart:
         return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
@@ -417,6 +420,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     if apart := record.astray(number, seen.state):
         told = f"it has transactions that the set went on without, up to {apart}"
         return Heard(group.names[number], Position(), told, apart=True)
+    if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):
+        return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
     is_errant = not seen.has().covers(seen.written)
     if unapplied is not None:
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied)

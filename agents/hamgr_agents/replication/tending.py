@@ -370,7 +370,13 @@ def _is_unrelated(group: Group, record: SetRecord, *, apart: bool) -> bool:
     if group.me not in record.unrelated and (not apart or record.has_had_a_part(group.me)):
         return False
     disk, seed = group.disk(group.me), group.seed(group.me)
-    return group.me in group.update(lambda now: now.with_history(group.me, disk, seed, apart=apart)).unrelated
+
+    def marked(now: SetRecord) -> SetRecord:
+        if now.term != record.term:  # it was compared with a master that is one no more
+            return now
+        return now.with_history(group.me, disk, seed, apart=apart)
+
+    return group.me in group.update(marked).unrelated
 
 
 def _disarm(group: Group, record: SetRecord, seen: Seen) -> None:

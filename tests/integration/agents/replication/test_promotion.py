@@ -330,6 +330,20 @@ def test_going_back_applies_what_was_only_received(databases: Databases) -> None
     assert made.databases[2].ids() >= ROWS
 
 
+def test_a_monitor_that_began_before_an_order_went_back_keeps_nobody_out(databases: Databases) -> None:
+    """It had compared the data with those of the master before."""
+    made = of_three_begun_anew(databases, "applied")
+    made.demote(0)
+
+    def promoted_meanwhile(number: int) -> str:
+        if number == 1 and made.record.master == 0:
+            made.promote(2, accepted_by="anna")
+        return made.seed(number)
+
+    tending.tend_replica(replace(made.group(1), seed=promoted_meanwhile), made.since)
+    assert (made.record.master, made.record.unrelated.keys()) == (2, {0})
+
+
 def found_again(databases: Databases) -> ReplicatedSet:
     """A set of three that has lost its record while it ran."""
     made = started(databases, 3)
@@ -748,3 +762,53 @@ def test_a_master_whose_commits_wait_is_not_waited_for_long_when_it_is_stopped(
         wait_until(lambda: made.look(0).waits_s)
         assert agent.grace_s(ctx, pod) == 10
         master.kill()
+
+
+def test_an_order_with_nothing_on_record_tells_what_it_may_lose(databases: Databases) -> None:
+    made = with_its_record_lost(databases, 2)
+    made.databases[1].kill()
+    made.gone = {1}
+    assert made.promote(0, accepted_by="anna").lost == "what only db:1 has"
+
+
+def test_no_failover_goes_to_a_history_that_was_left_before_the_record_was_lost(databases: Databases) -> None:
+    made = parted_by_order(databases)
+    first, second, third = made.databases
+    first.kill()
+    made.gone, made.shared.value = {0}, {}
+    wait_until(lambda: tend_master(made.group(1), made.since) and made.tend(2) and made.record.armed == {2})
+    second.sql(*rows(range(300, 301)))
+    second.kill()
+    first.start()
+    made.gone = {1}
+    with pytest.raises(Refused, match="db:0 is not promoted"):
+        made.promote(0)
+    assert "it has all that was acknowledged" in made.promote(2).reason
+    assert 300 in third.ids()
+
+
+def test_an_order_for_one_that_still_calls_a_former_master_tells_what_it_loses(databases: Databases) -> None:
+    """It was out of reach when another one was promoted, and by its numbers it has all that this one has written."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    second.sql("STOP SLAVE IO_THREAD")
+    first.sql(*INSERTS)
+    wait_until(lambda: third.ids() >= ROWS)
+    first.kill()
+    made.gone = {0, 2}
+    made.promote(1, accepted_by="anna")
+    made.gone = {0}
+    second.sql(*rows(range(300, 301)))
+    assert made.tend(2).apart
+    made.demote(1)
+    assert made.promote(2, accepted_by="anna").lost == "what only db:0 and db:1 have"
+
+
+def test_an_order_keeps_the_master_beside_a_longer_history_though_nothing_is_on_record(databases: Databases) -> None:
+    made = parted_by_order(databases)
+    made.databases[1].sql(*rows(range(200, 240)))
+    made.demote(1)
+    made.promote(0, accepted_by="anna")
+    made.demote(0)
+    made.shared.value, made.copies = {}, False
+    assert made.promote(0, accepted_by="anna").lost == "what only db:1 and db:2 have"

@@ -125,6 +125,8 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     monkeypatch.setattr(agent, "_group", lambda _: None)
     agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
     assert [score(agent, ActionContext("db", "n1", instance=f"db:{n}", meta=meta)) for n in (0, 1)] == [1000, 2000]
+    heir = ActionContext("db", "n1", instance="db:1", meta=meta)
+    assert agent._score(heir, SetRecord(), State()) == 2000, "also with nothing on record"
 
 
 @pytest.mark.parametrize(("instance", "node", "rc"), [("db:0", "n1", Ocf.RUNNING_PROMOTED), ("db:1", "n2", Ocf.OK)])

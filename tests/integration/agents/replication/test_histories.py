@@ -1,0 +1,190 @@
+"""Random histories of a set: faults, monitors and orders in any sequence lose no acknowledged row unannounced.
+
+`make campaign-histories` plays many. HAMGR_HISTORIES: how many are played; HAMGR_SEED: the first.
+A seed fixes the choices, not the servers' own pace.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+import pymysql
+import pytest
+from fixtures.databases import Database, needs_mariadb
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication.group import Away
+from hamgr_agents.replication.promotion import Refused, check_successor
+from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.tending import tend_master, tend_replica
+from hamgr_agents.sql import Session
+
+pytestmark = [*needs_mariadb, pytest.mark.slow]
+FIRST = int(os.environ.get("HAMGR_SEED", "0"))
+SEEDS = range(FIRST, FIRST + int(os.environ.get("HAMGR_HISTORIES", "2")))
+STEPS = 60
+HINDERED = (Refused, NotYet, Away, pymysql.MySQLError, OSError)  # the agent tells these, and tries again later
+
+
+@dataclass
+class Walk:
+    """What may happen to a set. Each step is about one instance, and may answer what came of it."""
+
+    made: ReplicatedSet
+    chance: random.Random
+    master: int | None = 0  # who takes writes
+    rows: int = 0
+    acknowledged: set[int] = field(default_factory=set)
+    given_up: set[int] = field(default_factory=set)  # by orders
+    rejoined: dict[int, str] = field(default_factory=dict)  # the note that prepare.sh leaves on a disk
+    leanings: dict[str, float] = field(default_factory=dict)  # each history has much of some steps, few of others
+    told: list[str] = field(default_factory=list)
+
+    def running(self) -> list[int]:
+        return [each.number for each in self.made.databases if each.process is not None]
+
+    def step(self) -> None:
+        """With nothing on record the agent starts and promotes instance 0 alone."""
+        up, master = self.running(), [] if self.master is None else [self.master]
+        able = {0} if self.made.record.master is None else set(range(len(self.made.databases)))
+        replicas, down = [n for n in up if n != self.master], sorted(able & self.made.gone)
+        heirs = [n for n in replicas if n in able]
+        choices = [(self.write, master, 7), (self.die_writing, master, 1.5), (self.lose_record, master, 1)]
+        choices += [(self.stop_io, replicas, 1.5), (self.stop_sql, replicas, 1), (self.kill, up, 2)]
+        choices += [(self.start, down, 4), (self.tend, up, 2), (self.tend_all, up, 3), (self.order, heirs, 3)]
+        choices += [(self.switch_over, heirs, 1.5) if master else (self.fail_over, heirs, 6)]
+        choices = [each for each in choices if each[1]]
+        weights = [w * self.leanings.setdefault(a.__name__, self.chance.choice((0.4, 1, 3))) for a, _, w in choices]
+        ((action, numbers, _),) = self.chance.choices(choices, weights)
+        self.do(action, self.chance.choice(numbers))
+
+    def do(self, action: Callable[[int], object], number: int) -> None:
+        self.told.append(f"{action.__name__} {number}")
+        action(number)
+        time.sleep(0.05)  # for what is on its way to the replicas
+        writable = [n for n in self.running() if not self.made.look(n).read_only]
+        assert writable == ([] if self.master is None else [self.master]), f"{writable} take writes"
+
+    def write(self, number: int, *, dies: bool = False) -> None:
+        """A few rows. Should a commit wait, the master's monitor lets it go on, unless the master dies before."""
+        rows = range(self.rows, self.rows + self.chance.choice((1, 2, 5)))
+        self.rows = rows.stop
+
+        def client() -> None:
+            with suppress(*HINDERED), Session(self.made.databases[number].login("app", "app", 30)) as session:
+                for row in rows:
+                    session.run("INSERT INTO app.t VALUES (%s, %s)", row, number)
+                    self.acknowledged.add(row)
+
+        with ThreadPoolExecutor(1) as pool:
+            writes = pool.submit(client)
+            wait([writes], 0.35)
+            if dies:
+                self.kill(number)
+            wait_until(lambda: writes.done() or self.tend(number))
+        self.told.append(f"    acknowledged: {sorted(self.acknowledged & set(rows))} of {list(rows)}")
+
+    def die_writing(self, number: int) -> None:
+        self.write(number, dies=True)
+
+    def lose_record(self, number: int) -> None:
+        """An instance 0 that has not followed since it was replaced would begin a new set: that is documented."""
+        is_harmless = number == 0 or (0 in self.running() and self.made.look(0).replication is not None)
+        self.made.shared.value = {}
+        if not is_harmless:
+            self.tend(number)
+
+    def stop_io(self, number: int) -> None:
+        self.made.databases[number].sql("STOP SLAVE IO_THREAD")
+
+    def stop_sql(self, number: int) -> None:
+        self.made.databases[number].sql("STOP SLAVE SQL_THREAD")
+
+    def kill(self, number: int) -> None:
+        self.made.databases[number].kill()
+        self.made.gone.add(number)
+        self.master = None if number == self.master else self.master
+
+    def start(self, number: int) -> None:
+        """As prepare.sh has it: a master that was replaced starts once as a replica, which takes back its last."""
+        database, replaced = self.made.databases[number], self.made.record.replaced.get(number)
+        if replaced not in (None, self.rejoined.get(number)):
+            self.rejoined[number] = replaced
+            (end := database.home / "end.sql").write_text("SHUTDOWN;\n")
+            database.launch("--skip-networking", f"--init-file={end}", "--init-rpl-role=SLAVE")
+            database.process.wait(30)
+        database.start()
+        self.made.gone.discard(number)
+        self.tend(number)
+
+    def tend(self, number: int) -> None:
+        with suppress(*HINDERED):
+            (tend_master if number == self.master else tend_replica)(self.made.group(number), self.made.since)
+
+    def tend_all(self, _: int) -> None:
+        for number in sorted(self.running(), key=lambda n: n == self.master):
+            self.tend(number)
+
+    def promote(self, number: int, by: str = "", asked: tuple[int, ...] = ()) -> None:
+        """This one, or who is named in its place; an order passes only to one that has more."""
+        try:
+            done = self.made.promote(number, 4, by)
+        except HINDERED as error:
+            self.told.append(f"    not {number}: {error}")
+            better = getattr(error, "better", None)
+            if better in self.running() and better not in asked:
+                passed_on = by if error.has_more else ""
+                if passed_on or self.made.record.master is not None:
+                    self.promote(better, passed_on, (*asked, number))
+            return
+        self.told.append(f"    {done}")
+        has = self.made.databases[number].ids()
+        self.master, lacks = number, self.acknowledged - has
+        assert not by or all(self.made.databases[n].ids() <= has for n in asked), "the order has passed to less"
+        assert lacks <= self.given_up or (by and done.lost), f"rows {sorted(lacks - self.given_up)} are lost"
+        self.given_up = lacks
+
+    def fail_over(self, number: int, by: str = "") -> None:
+        """This one is asked first, and then the others."""
+        for each in sorted(self.running(), key=lambda n: n != number):
+            if self.master is None and (each == 0 or self.made.record.master is not None):
+                self.promote(each, by)
+
+    def switch_over(self, number: int, by: str = "") -> None:
+        old = self.master
+        with suppress(Refused):
+            if not by:
+                check_successor(self.made.group(old), number)
+            self.made.demote(old, handover_s=1.0)
+            self.master = None
+            self.promote(number, by)
+            if self.master is None:
+                self.promote(old)
+
+    def order(self, number: int) -> None:
+        if self.master is not None:
+            self.switch_over(number, "anna")
+        elif self.made.gone:
+            self.promote(number, "anna")
+        else:
+            for by in ("anna", "", "anna"):  # with nothing on record, only a try without an order makes a guess
+                self.fail_over(number, by)
+            assert self.master is not None, "all instances run, and no order makes one the master"
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_history_loses_a_row_unannounced(databases: Callable[[int], list[Database]], seed: int) -> None:
+    chance = random.Random(seed)
+    walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance)
+    walk.made.copies = False
+    try:
+        for _ in range(STEPS):
+            walk.step()
+    finally:  # shown when it fails
+        print(f"HAMGR_SEED={seed}, {len(walk.made.databases)} instances", *walk.told, walk.made.record, sep="\n")
