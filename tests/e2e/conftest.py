@@ -25,7 +25,18 @@ def _sandbox(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveCluster]:
 
 
 @pytest.fixture
-def live(_sandbox: LiveCluster) -> LiveCluster:
-    """The cluster, whole."""
+def live(_sandbox: LiveCluster, request: pytest.FixtureRequest) -> Iterator[LiveCluster]:
+    """The cluster, whole. A test that fails has not undone its faults, and each after it would wait for that."""
     _sandbox.await_whole()
-    return _sandbox
+    failed = request.session.testsfailed
+    yield _sandbox
+    if request.session.testsfailed > failed:
+        for node in _sandbox.sandbox.node_names:
+            _sandbox.sandbox.start(node)
+            _sandbox.sandbox.thaw(node)
+            _sandbox.sandbox.heal(node)
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """The longest file first: or it would run alone at the end."""
+    items.sort(key=lambda item: item.path.name != "test_sick_hosts.py")

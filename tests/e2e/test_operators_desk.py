@@ -10,7 +10,7 @@ import pytest
 import yaml
 from fixtures.live_cluster import CLUSTER
 
-from hamgr.api.incidents import seconds
+from hamgr.api.incidents import _REST_S, seconds
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 
@@ -24,6 +24,8 @@ def told(live, *arguments):
 
 def test_what_happened_in_the_night(live):
     """A node crashes; one command says when, why, how long, what of the data, and what next, whoever leads."""
+    # What an earlier test has done just before would be a part of the incident.
+    live.wait(lambda: time.time() - seconds(live.events()[-1].at) > _REST_S)
     host, began = live.host(), time.time()
     live.sandbox.crash(host)
     crashed = time.time()
