@@ -504,7 +504,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
                 attributes |= {**result.attributes, **_unsafe(ctx, result, state)}
-                return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes)
+                # Whoever has to accept a loss wants to know since when.
+                acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
+                return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
             state = tend_replica(group, self._since)
         except Unavailable:  # nothing can be said then
             raise

@@ -11,7 +11,7 @@ import click
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switched, Switchover
-from hamgr.api.status import StatusDoc
+from hamgr.api.status import ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
@@ -131,9 +131,17 @@ def _undone(store: Store) -> list[Event]:
 
 
 def _refused(store: Store, order: Switched, since: float) -> str:
-    """What an instance of the same set has refused last; empty: nothing."""
+    """What an instance of the same set has refused last; empty: nothing. The same refusal is no event again."""
     ours = (event for _, event in reversed(_events(store, since)) if base_of(event.resource) == base_of(order.instance))
-    return next((event.text for event in ours if event.code == "refused"), "")
+    if told := next((event.text for event in ours if event.code == "refused"), ""):
+        return told
+    doc = _status(store)
+    clones = {top.id for top in doc.resources if order.instance in _ids(top)}
+    return next((f.text for f in doc.findings if f.code == "resource-unpromoted" and f.resource in clones), "")
+
+
+def _ids(resource: ResourceStatus) -> set[str]:
+    return {resource.id}.union(*map(_ids, resource.children))
 
 
 def _outage_s(store: Store, since: float) -> float | None:

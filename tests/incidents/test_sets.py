@@ -497,12 +497,13 @@ def _marks(stage: SetCluster) -> set[str]:
 def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
     """The master's disk is lost with rows that only it had, and the order names the replica that has less."""
     three.wait(three.quiet, PATIENCE_S, three.calm)
-    master, (behind, ahead) = three.instance(master=True), three.replicas()
+    master, (behind, ahead), began = three.instance(master=True), three.replicas(), len(three.events())
     _signal(three, behind, signal.SIGSTOP)
     _mark(three, "on one replica")
     three.wait(lambda: three.ask_pod(ahead, "SHOW TABLES FROM demo LIKE 'marks'"), 30, "the replica to apply it")
     _signal(three, ahead, signal.SIGSTOP)
     _mark(three, "on the master alone")
+    three.wait(lambda: any("acknowledges alone" in each.text for each in three.events()[began:]), 10, "an event")
     three.order("disable", "mariadb-set")
     three.wait(lambda: uid_of(master) not in map(uid_of, three.pods()), 60, "the master to end")
     for pod in (behind, ahead):
@@ -513,8 +514,13 @@ def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
     def running() -> dict[str, str]:
         return {_claim(pod): _host(pod) for pod in three.pods() if is_ready(pod)}
 
-    three.wait(lambda: running().keys() >= {_claim(behind), _claim(ahead)}, PATIENCE_S, "the replicas to run")
-    three.wait(lambda: any("is awaited" in each.text for each in three.status().findings), 60, "a finding")
+    three.wait(lambda: len(running()) == 3, PATIENCE_S, "all to run")
+    three.wait(lambda: any("another disk" in each.text for each in three.status().findings), 60, "a finding")
+    until = time.monotonic() + 5  # each attempt at a promotion is refused again
+    while time.monotonic() < until:
+        told = [each.text for each in three.status().findings]
+        assert any("--accept-loss" in text for text in told), told
+        time.sleep(0.02)
     three.order("switchover", "mariadb-set", running()[_claim(behind)], "--accept-loss", "--yes")
     three.wait_until_alike()
     assert _claim(three.instance(master=True)) == _claim(ahead)

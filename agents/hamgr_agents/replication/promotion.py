@@ -12,7 +12,7 @@ from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
 from hamgr_agents.replication.gtid import Position, highest
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
-from hamgr_agents.replication.recovery import CHOOSE, Heard, Promote, judge, left_behind, surpassing
+from hamgr_agents.replication.recovery import CHOOSE, IF_LOST, Heard, Promote, judge, left_behind, surpassing
 from hamgr_agents.replication.settings import ACCOUNTS
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -116,7 +116,7 @@ def _hear_all(group: Group, guessed: int, own: Seen) -> None:
     absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
     if absent:
         told = f"{group.names[group.me]} is not promoted: {absent[0]} is awaited, since {LOST}"
-        raise Refused(f"{told}; if its disk is lost too: `hamgr switchover --accept-loss`")
+        raise Refused(f"{told}. {IF_LOST}")
     has = highest((own.written, own.has()))
     for number, seen in found.items():
         if number == guessed or not isinstance(seen, Seen):

@@ -14,6 +14,8 @@ from hamgr_agents.replication.gtid import Position, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
+IF_LOST = "Only if that is lost for good: `hamgr switchover SET NODE --accept-loss`"
+"""The way out of waiting for a disk."""
 CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE: take the one that was the master last"
 """What to do where instances have parted, and nothing tells which of them clients have written to."""
 
@@ -75,7 +77,7 @@ def judge(
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
     if awaited and not accepted_by:
-        return Refuse(f"{own.name} is not promoted: {awaited}")
+        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}")
     everything = highest(each.has for number, each in heard.items() if record.master in (None, number))
     if record.master not in heard:
         everything = highest(each.has for each in heard.values())
@@ -91,8 +93,12 @@ def judge(
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
     if lacking:
         lost = f"at least {_transactions(lacking)}"
+    elif awaited:
+        absent = sorted({record.master or 0, *record.armed} - heard.keys())
+        names = " or ".join(missing.get(number, f"instance {number}") for number in absent)
+        lost = f"what only {names} has, after GTID {own.has}" if own.has else f"all that {names} has"
     else:
-        lost = "whatever only they have who were not heard" if awaited else f"what it has not applied: {own.trouble}"
+        lost = f"what it has not applied: {own.trouble}"
     return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
 
 
@@ -131,10 +137,11 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     if record.master is None or record.master in heard:
         return ""
     master = missing.get(record.master, f"instance {record.master}")
-    if record.alone == LOST:  # that disk may be gone with it, and nobody else would say how to go on
-        return f"the disk of {master} is awaited, since {LOST}; if it is lost too: `hamgr switchover --accept-loss`"
+    if record.alone == LOST:
+        return f"the disk of {master} is awaited, since {LOST}"
     if record.alone:
-        return f"the disk of {master} is awaited, which may hold the only copy of acknowledged rows ({record.alone})"
+        told = f"the disk of {master} is awaited, which may hold the only copy of acknowledged rows"
+        return f"{told} (at that time: {record.alone})"
     if not record.armed:
         return f"the disk of {master} is awaited: no replica was acknowledging to it"
     absent = [missing.get(number, f"instance {number}") for number in sorted(record.armed - heard.keys())]

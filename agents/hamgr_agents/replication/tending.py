@@ -314,7 +314,7 @@ def tend_replica(group: Group, since: Since) -> State:
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
     if master.read_only and not group.has_its_disk(record, record.master):  # what that lacks is not errant
-        state = _state(group, record, seen, since, "the master has another disk")
+        state = _state(group, record, seen, since, "the former master has another disk now")
         return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)

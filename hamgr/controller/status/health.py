@@ -260,12 +260,15 @@ def needing_reasons(resource: ResourceStatus) -> list[ResourceStatus]:
 
 def _has_promoted(clone: ResourceStatus) -> bool:
     """Whether an instance is promoted, and all of it runs: its disk has that role as well, also while its database is
-    being restarted."""
+    being restarted. A promotion that is under way may be refused."""
     instances: dict[str, list[ResourceStatus]] = {}
     for leaf in primitives(clone):
         _, _, number = leaf.id.partition(":")
         instances.setdefault(number or f"{leaf.id} on {leaf.nodes}", []).append(leaf)
-    return any(all(leaf.role == "Promoted" and not is_down(leaf) for leaf in parts) for parts in instances.values())
+    return any(
+        all(leaf.role == "Promoted" and leaf.pending != "Promoting" and not is_down(leaf) for leaf in parts)
+        for parts in instances.values()
+    )
 
 
 def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:

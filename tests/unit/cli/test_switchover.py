@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from hamgr.api.events import Event
 from hamgr.api.requests import Switched, Switchover
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.api.status import Finding, NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli import switching, switchover
 from hamgr.cli.exits import CommandError
 
@@ -20,7 +20,11 @@ def test_a_refusal_of_another_set_is_not_given_as_the_reason(monkeypatch: pytest
     refused = [("db:0", "commits wait for a replica"), ("other:1", "it lacks 3 transactions")]
     events = [(float(at), Event("", "refused", why, resource=name)) for at, (name, why) in enumerate(refused)]
     monkeypatch.setattr(switching, "_events", lambda *_: events)
+    clone = ResourceStatus("stuck-set", children=(ResourceStatus("stuck:1"),))
+    standing = Finding("resource-unpromoted", "a disk is awaited", resource=clone.id)
+    monkeypatch.setattr(switching, "_status", lambda _: StatusDoc("test", resources=(clone,), findings=(standing,)))
     store: Any = None
+    assert switching._refused(store, Switched("stuck:1", "n2", ""), 0.0) == "a disk is awaited", "it is no news"
     assert switching._refused(store, Switched("db:1", "n2", "db:0"), 0.0) == "commits wait for a replica"
     assert switching._refused(store, Switched("web:1", "n2", "web:0"), 0.0) == ""
 

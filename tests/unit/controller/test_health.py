@@ -113,6 +113,8 @@ def test_a_refused_promotion_says_why_and_is_critical_also_while_it_is_tried_aga
     insight = Insight(under_way=frozenset({"db:0"}), refused={"db": "the disk of db:1 is awaited"})
     (finding,) = found(replace(WELL, resources=(clone,)), insight)
     assert (finding.severity, finding.text) == (CRITICAL, "nothing of dbs is promoted: the disk of db:1 is awaited")
+    trying = replace(clone, children=(replace(DB, id="db:0", role="Promoted", pending="Promoting"),))
+    assert found(replace(WELL, resources=(trying,)), insight) == [finding]
 
 
 def test_a_master_whose_writes_wait_is_critical_and_a_replica_that_does_not_follow_a_warning() -> None:

@@ -179,7 +179,7 @@ def test_a_master_that_went_on_alone_gets_its_own_disk_back(databases: Databases
     made.databases[1].start()
     made.databases[0].kill()
     made.gone = {0}
-    with pytest.raises(Refused, match=r"only copy of acknowledged rows \(db:1 is stopped\)"):
+    with pytest.raises(Refused, match=r"only copy of .* rows \(at that time: db:1 is stopped\)"):
         made.promote(1)
     made.databases[0].start()
     made.gone = set()
@@ -236,7 +236,7 @@ def test_a_master_on_a_snapshot_is_the_master_no_more(databases: Databases) -> N
     wait_until(lambda: (now := made.look(1).replication) is not None and now.io == "No")  # it has asked for too much
     state = made.tend(1)  # it was kept out for what it has more, and so never asked
     assert (state.told, state.fit, state.broken, bool(state.apart)) == (
-        "the master has another disk",
+        "the former master has another disk now",
         True,
         False,
         False,

@@ -9,7 +9,7 @@ from fixtures.replicated_set import MemoryRecord
 from hamgr_agents.replication.group import Group, Terms
 from hamgr_agents.replication.gtid import Position, highest, position, writers
 from hamgr_agents.replication.record import Handover, SetRecord, from_json
-from hamgr_agents.replication.recovery import Heard, Promote, Refuse, judge
+from hamgr_agents.replication.recovery import IF_LOST, Heard, Promote, Refuse, judge
 from hamgr_agents.sql import Login
 
 from hamgr.kube.errors import Barred
@@ -46,7 +46,7 @@ def test_the_further_of_two_is_promoted() -> None:
     ("record", "words"),
     [
         (THREE, "db:2 may have acknowledged more: awaiting it, or the disk of db:0"),
-        (SetRecord(0, 1, frozenset({1}), "db:1 is stopped"), r"only copy of acknowledged rows \(db:1 is stopped\)"),
+        (SetRecord(0, 1, frozenset({1}), "db:1 is stopped"), r"only copy of .* rows \(at that time: db:1 is stopped\)"),
         (SetRecord(0, 1), "no replica was acknowledging to it"),
     ],
 )
@@ -55,11 +55,13 @@ def test_nobody_is_promoted_while_only_a_missing_disk_may_have_acknowledged_rows
     refused = judge(record, 1, {1: has(10)}, missing)
     assert isinstance(refused, Refuse)
     assert refused.better is None
+    assert "--accept-loss" in refused.reason
     with pytest.raises(AssertionError, match=words):
         raise AssertionError(refused.reason)
     accepted = judge(record, 1, {1: has(10)}, missing, accepted_by="anna")
     assert isinstance(accepted, Promote)
-    assert accepted.lost
+    assert accepted.lost.startswith("what only db:0")
+    assert accepted.lost.endswith("after GTID 0-0-10")
     assert "by order of anna" in accepted.reason
 
 
@@ -121,7 +123,8 @@ def test_who_still_follows_a_master_of_before_may_acknowledge_to_it_again() -> N
     record = record.promoted(0, "new").following(1)
     assert record.armed == {1, 2}
     judged = judge(replace(record, alone=""), 1, {1: has(10)}, {0: "db:0", 2: "db:2"})
-    assert judged == Refuse("db:1 is not promoted: db:2 may have acknowledged more: awaiting it, or the disk of db:0")
+    told = "db:1 is not promoted: db:2 may have acknowledged more: awaiting it, or the disk of db:0"
+    assert judged == Refuse(f"{told}. {IF_LOST}")
     assert record.disarmed(2).promoted(1, "new").promoted(0, "new").armed == frozenset()
 
 
