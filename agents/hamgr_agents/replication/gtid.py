@@ -56,14 +56,15 @@ class Writers:
         Whoever has anything that it wrote since then has followed it. Sequence numbers alone do not tell: another
         server may have used the same ones again.
         """
-        return Writers() if self.has_gone_on(server, began) else Writers(self._since(began))
+        return Writers() if self.has_gone_on(server, began) else self.since(began)
+
+    def since(self, began: Position) -> Writers:
+        """All that is here of after ``began``, whoever wrote it."""
+        return Writers({who: sequence for who, sequence in self.last.items() if sequence > began.last.get(who[0], 0)})
 
     def has_gone_on(self, server: int, began: Position) -> bool:
         """Whether anything is here that ``server`` wrote after ``began``."""
-        return any(writer == server for _, writer in self._since(began))
-
-    def _since(self, began: Position) -> Mapping[tuple[int, int], int]:
-        return {who: sequence for who, sequence in self.last.items() if sequence > began.last.get(who[0], 0)}
+        return any(writer == server for _, writer in self.since(began).last)
 
     def __bool__(self) -> bool:
         return bool(self.last)

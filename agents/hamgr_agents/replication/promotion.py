@@ -417,7 +417,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
         return Heard(group.names[number], Position(), _UNRELATED, apart=True)
-    if apart := record.astray(number, seen.state):
+    if apart := group.astray(record, number, seen):
         told = f"it has transactions that the set went on without, up to {apart}"
         return Heard(group.names[number], Position(), told, apart=True)
     if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):

@@ -152,10 +152,16 @@ class SetRecord:
         server, began = _promotion(self.unheard.get(absent, ""))
         return self.unheard[absent] if server and state.has_gone_on(server, began) else new
 
-    def astray(self, number: int, state: Writers) -> Writers:
-        """What an instance has that no master of the set has gone on with since it was heard last."""
+    def astray(self, number: int, state: Writers, *, as_left: bool = False) -> Writers:
+        """What an instance has that no master of the set has gone on with since it was heard last.
+
+        as_left: it has the data that it had then, and no new copy. Unless it was following the new master
+        already, it has nothing of that one: what looks so is of an earlier term, taken back and numbered anew."""
         server, began = _promotion(self.unheard.get(number, ""))
-        return state.astray(server, began) if server else Writers()
+        if not server:
+            return Writers()
+        may_follow = number in self.armed or (number in self.told and server_id(self.told[number]) == server)
+        return state.since(began) if as_left and not may_follow else state.astray(server, began)
 
     def begun_anew(self, numbers: Collection[int]) -> SetRecord:
         """Once all disks on record are gone, and with them all that it says of data, but for who had the newest.

@@ -321,7 +321,7 @@ def tend_replica(group: Group, since: Since) -> State:
     if master.written and not (seen.written or seen.applied):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
-    apart = seen.state.beyond(master.state) or record.astray(group.me, seen.state)
+    apart = seen.state.beyond(master.state) or group.astray(record, group.me, seen)
     if apart and record.is_guess and master.read_only:  # it may be the real master
         return _beside_a_guess(group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):

@@ -559,6 +559,29 @@ def test_no_failover_goes_to_the_real_master_that_a_guess_has_gone_on_without(da
     fails_over_to(made, 1, 0, left_behind=2)
 
 
+def test_a_gtid_that_was_taken_back_and_used_anew_makes_no_copy(databases: Databases) -> None:
+    """The replica that had the first one followed on from there, with that row in place of the master's."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    before = first.sql("SELECT @@gtid_binlog_pos")[0][0]
+    first.sql(*rows(range(1, 2)))
+    wait_until(lambda: second.ids() == third.ids() == {1})
+    first.kill()
+    made.gone = {0}
+    made.promote(1)
+    made.settle()
+    first.start()  # and takes its last transaction back, as a master that was replaced may
+    first.sql("SET sql_log_bin = 0", "DELETE FROM app.t", "RESET MASTER", f"SET GLOBAL gtid_binlog_state = '{before}'")
+    second.kill()
+    third.kill()
+    made.gone = {1, 2}
+    made.promote(0, accepted_by="anna")
+    first.sql(*rows(range(2, 5)))
+    third.start()
+    made.gone = {1}
+    assert "kept out" in made.tend(2).told
+
+
 def test_a_former_replica_is_known_under_another_name_of_the_cluster(databases: Databases) -> None:
     made = with_its_record_lost(databases, 2)
     made.databases[0].sql(f"CHANGE MASTER TO MASTER_USER = '{replica_account('its former name')}'")
