@@ -386,8 +386,8 @@ def test_an_unrelated_instance_keeps_no_replica_from_taking_over(databases: Data
     assert made.promote(2).reason == "promoted db:2: it has all that was acknowledged"
 
 
-def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedSet:
-    """1 has crashed as the master, 2 has acknowledged alone, and the record is lost; by 0's data 1 is the master."""
+def led_by_the_second(databases: Databases) -> ReplicatedSet:
+    """Three instances, each of which has rows that 1 has written as the master."""
     made = started(databases, 3)
     first, second, third = made.databases
     made.demote(0)
@@ -395,6 +395,23 @@ def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedS
     made.settle()
     second.sql(*rows(range(10_000, 10_005)))
     wait_until(lambda: 10_004 in first.ids() & third.ids())
+    return made
+
+
+def lose_record_and_guess_the_second(made: ReplicatedSet) -> None:
+    """All are down. 0 is started and refused, and then 1, which it takes for the master."""
+    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
+    made.databases[0].start()
+    with pytest.raises(Refused, match="db:1 is awaited"):
+        made.promote(0)
+    made.databases[1].start()
+    made.gone = {2}
+
+
+def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedSet:
+    """1 has crashed as the master, 2 has acknowledged alone, and the record is lost; by 0's data 1 is the master."""
+    made = led_by_the_second(databases)
+    first, second, third = made.databases
     if with_leftover:
         first.sql("STOP SLAVE IO_THREAD")
         third.sql("STOP SLAVE IO_THREAD")
@@ -405,12 +422,7 @@ def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedS
     first.kill()
     third.sql(*INSERTS)
     third.kill()
-    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
-    first.start()
-    with pytest.raises(Refused, match="db:1 is awaited"):
-        made.promote(0)
-    second.start()
-    made.gone = {2}
+    lose_record_and_guess_the_second(made)
     return made
 
 
@@ -455,13 +467,8 @@ def test_an_order_beside_a_guess_passes_to_the_real_master(databases: Databases,
 
 def test_a_guess_that_was_a_replica_applies_what_it_had_received(databases: Databases) -> None:
     """The master's disk is lost with the record, so that is the last copy."""
-    made = started(databases, 3)
+    made = led_by_the_second(databases)
     first, second, third = made.databases
-    made.demote(0)
-    made.promote(1)
-    made.settle()
-    second.sql(*rows(range(100, 105)))
-    wait_until(lambda: 104 in first.ids() & third.ids())
     first.kill()
     made.gone = {0}
     made.demote(1)
@@ -471,12 +478,7 @@ def test_a_guess_that_was_a_replica_applies_what_it_had_received(databases: Data
     third.sql(*INSERTS)
     third.kill()
     second.kill()
-    made.shared.value, made.copies, made.gone = {}, False, {1, 2}
-    first.start()
-    with pytest.raises(Refused, match="db:1 is awaited"):
-        made.promote(0)
-    second.start()
-    made.gone = {2}
+    lose_record_and_guess_the_second(made)
     assert made.promote(1, accepted_by="anna").lost == "what only db:2 has"
     assert second.ids() >= ROWS
 

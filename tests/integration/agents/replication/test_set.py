@@ -179,7 +179,7 @@ def test_a_master_that_went_on_alone_gets_its_own_disk_back(databases: Databases
     made.databases[1].start()
     made.databases[0].kill()
     made.gone = {0}
-    with pytest.raises(Refused, match=r"only copy of .* rows \(at that time: db:1 is stopped\)"):
+    with pytest.raises(Refused, match=r"only copy of acknowledged rows \(at that time: db:1 is stopped\)"):
         made.promote(1)
     made.databases[0].start()
     made.gone = set()

@@ -46,7 +46,10 @@ def test_the_further_of_two_is_promoted() -> None:
     ("record", "words"),
     [
         (THREE, "db:2 may have acknowledged more: awaiting it, or the disk of db:0"),
-        (SetRecord(0, 1, frozenset({1}), "db:1 is stopped"), r"only copy of .* rows \(at that time: db:1 is stopped\)"),
+        (
+            SetRecord(0, 1, frozenset({1}), "db:1 is stopped"),
+            r"only copy of acknowledged rows \(at that time: db:1 is stopped\)",
+        ),
         (SetRecord(0, 1), "no replica was acknowledging to it"),
     ],
 )
