@@ -20,6 +20,8 @@ from hamgr.store.store import Store
 F = TypeVar("F", bound=Callable[..., Any])
 USUAL_S = 300.0
 _LOOKS_EVERY_S = 0.5
+_STATUS_S = 5.0  # for which the status is waited for: with hundreds of resources it takes its time
+_STATUS_LOOKS_EVERY_S = 0.1
 
 
 class StartFailed(CommandError):
@@ -61,8 +63,8 @@ def wait(ctx: click.Context, timeout: float, output: str) -> int:
 def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = True) -> None:
     """Ask the leader until nothing is under way; None: do not wait. Raises CommandError after so long, StoreError.
 
-    with_starts: also until the starts have got what they have begun to wait for, which is said once; and raises
-    StartFailed.
+    with_starts: also until the starts have got what they have begun to wait for, which is said once, and until
+    `hamgr status` tells what has come of it all; and raises StartFailed.
     """
     if timeout_s is None:
         return
@@ -72,6 +74,8 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
         awaited.update(rest.new if with_starts else ())  # and stay so, whatever others order meanwhile
         waits = ", ".join(f"{name} waits: {why}" for name, why in rest.waiting.items() if name in awaited)
         doing = rest.doing or waits
+        if not doing and with_starts and rest.status_lags:
+            _await_status(store, min(deadline, time.monotonic() + _STATUS_S))
         if not doing and rest.failed and with_starts:
             raise StartFailed(f"{'; '.join(rest.failed)}; `hamgr status` says what runs")
         if not doing:
@@ -83,3 +87,11 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
             text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
             raise CommandError(text, Exit.TIMEOUT)
         time.sleep(_LOOKS_EVERY_S)
+
+
+def _await_status(store: Store, deadline: float) -> None:
+    """A script's next line is likely to be `hamgr status`. That it lags is no error: the order is carried out."""
+    while time.monotonic() < deadline:
+        time.sleep(_STATUS_LOOKS_EVERY_S)
+        if not ask_through(store, AskRest()).status_lags:
+            return

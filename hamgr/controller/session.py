@@ -138,7 +138,7 @@ class LeaderSession:
             outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
         )
-        handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership)
+        handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
         self._namespaces: frozenset[str] = frozenset()  # of resources and their monitors, for other threads

@@ -114,8 +114,11 @@ class RequestHandlers:
         cache: Cache | None,
         store: Store | None = None,
         leadership: Leadership | None = None,
+        status_lags: Callable[[], bool] = bool,
     ) -> None:
+        """status_lags: as `Reporter.lags`."""
         self._parts = parts
+        self._status_lags = status_lags
         self._prepare = leader.prepare_for_request
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -464,7 +467,7 @@ class RequestHandlers:
         waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
         seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
-        return api.Rest(doing(self._transitions, fenced), seeded | waiting, new, tuple(failed))
+        return api.Rest(doing(self._transitions, fenced), seeded | waiting, new, tuple(failed), self._status_lags())
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

@@ -279,14 +279,15 @@ def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> 
         yield _unpromoted(resource, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
-            yield from _of_what_runs(leaf, resource, insight, doc.bans)
+            yield from _of_what_runs(leaf, insight)
+    yield from _of_stranded(resource, insight, doc.bans)
     yield from _left_alone(resource, doc)
 
 
 def _of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     """What was taken out of the cluster file and still runs, or has a disk: as long as it is there, all is not done."""
     for leaf in primitives(resource):
-        found = list(_of_what_runs(leaf, resource, insight, doc.bans))
+        found = list(_of_what_runs(leaf, insight))
         if not found and leaf.nodes:
             then = "it is to be stopped" if leaf.managed else "it is left alone"
             text = f"{leaf.id} is not in the cluster file any more and still on {', '.join(leaf.nodes)}: {then}"
@@ -297,9 +298,8 @@ def _of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> It
 def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> Finding | Lasting:
     """One finding for all that is down in a resource: the first that is down, or about to be, by itself says why."""
     gone = [leaf for leaf in primitives(top) if leaf in down or _is_leaving(leaf, insight)]
-    root = next((leaf for leaf in gone if not _depends(leaf, gone, insight)), down[0])
-    names = ", ".join(dict.fromkeys(leaf.id.partition(":")[0] if top.kind == "clone" else leaf.id for leaf in down))
-    what = f"{top.id} ({names})" if top.children else top.id
+    root = next((leaf for leaf in gone if not _depends(leaf, gone, insight.accounts)), down[0])
+    what = _named(top, down)
     asked = _asked_for(top, root, insight.accounts.get(root.id))
     if asked:
         return Finding("resource-disabled", f"{what} is stopped: {asked}", resource=top.id)
@@ -322,6 +322,12 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     )
 
 
+def _named(top: ResourceStatus, leaves: Iterable[ResourceStatus]) -> str:
+    """A resource with those of its primitives that are meant."""
+    names = dict.fromkeys(base_of(leaf.id) if top.kind == "clone" else leaf.id for leaf in leaves)
+    return f"{top.id} ({', '.join(names)})" if top.children else top.id
+
+
 def _is_leaving(leaf: ResourceStatus, insight: Insight) -> bool:
     account = insight.accounts.get(leaf.id)
     return account is not None and not account.next_node
@@ -341,9 +347,9 @@ def _circumstance(account: Account | None, code: str) -> Reason | None:
     return next((reason for reason in (account.circumstances if account else ()) if reason.code == code), None)
 
 
-def _depends(leaf: ResourceStatus, down: list[ResourceStatus], insight: Insight) -> bool:
+def _depends(leaf: ResourceStatus, down: list[ResourceStatus], accounts: Mapping[str, Account]) -> bool:
     """Whether it is down because another one of those that are down is."""
-    account = insight.accounts.get(leaf.id)
+    account = accounts.get(leaf.id)
     if account is None or leaf.disabled:
         return False
     others = {base_of(other.id) for other in down if other is not leaf}
@@ -424,9 +430,24 @@ def _unpromoted(top: ResourceStatus, insight: Insight) -> Finding | Lasting:
     return found
 
 
-def _of_what_runs(
-    leaf: ResourceStatus, top: ResourceStatus, insight: Insight, bans: Iterable[Ban]
-) -> Iterator[Finding | Lasting]:
+def _is_stranded(leaf: ResourceStatus, insight: Insight) -> bool:
+    stranded = insight.stranded.get(leaf.id)
+    return stranded is not None and leaf.managed and not is_down(leaf) and leaf.nodes == (stranded.node,)
+
+
+def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> Iterator[Finding]:
+    """One finding for all of a resource that could not fail over: the first that could not by itself says why."""
+    leaves = [leaf for leaf in primitives(top) if _is_stranded(leaf, insight)]
+    accounts = {leaf.id: insight.stranded[leaf.id].account for leaf in leaves}
+    for node in dict.fromkeys(leaf.nodes[0] for leaf in leaves):
+        here = [leaf for leaf in leaves if leaf.nodes == (node,)]
+        root = next((leaf for leaf in here if not _depends(leaf, here, accounts)), here[0])
+        why = nowhere(root.id, accounts[root.id], (), bans, without=node)
+        text = f"{_named(top, here)} could not fail over: without {node} it would run nowhere; {why}"
+        yield Finding("no-failover", text, resource=top.id, node=node)
+
+
+def _of_what_runs(leaf: ResourceStatus, insight: Insight) -> Iterator[Finding | Lasting]:
     where = ", ".join(leaf.nodes)
     if leaf.blocked:
         text = (
@@ -443,12 +464,7 @@ def _of_what_runs(
     if len(leaf.nodes) > 1 and leaf.pending != "Migrating" and leaf.id not in insight.under_way:
         text = f"{leaf.id} is active on more than one node ({where}): `hamgr events` says what is done about it"
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
-    if leaf.managed and leaf.id in insight.stranded and leaf.nodes == (insight.stranded[leaf.id].node,):
-        stranded = insight.stranded[leaf.id]
-        why = nowhere(leaf.id, stranded.account, (), bans, without=stranded.node)
-        text = f"{leaf.id} could not fail over: without {stranded.node} it would run nowhere; {why}"
-        yield Finding("no-failover", text, resource=leaf.id, node=stranded.node)
-    elif leaf.id in insight.unwarmed:
+    if leaf.id in insight.unwarmed and not _is_stranded(leaf, insight):
         node = insight.unwarmed[leaf.id]
         text = (
             f"{leaf.id} has no warm pod on {node}: a failover takes up to 10 s longer; image, resources, taints there?"

@@ -118,7 +118,7 @@ class Outlook:
         ask: False: all of them are being started, which says enough, and has better use for the processor.
         """
         leaves = frozenset(down)
-        wanted = (self._situation(), leaves)
+        wanted = (self.situation(), leaves)
         is_old = wanted != self._explained or self._clock() - self._explained_at >= _AGAIN_S
         if ask and leaves and is_old and self._why.is_free:
             self._explained_at = self._clock()
@@ -134,13 +134,24 @@ class Outlook:
         """What could not fail over, as far as it is known."""
         return {name: entry for found in self._stranded.values() for name, entry in found.items()}
 
+    @property
+    def is_complete(self) -> bool:
+        """Whether all has been asked about the present situation, and no answer is still being worked out."""
+        is_judged = self._judged == self.situation() and not self._to_judge and self._what_if.is_free
+        return is_judged and not self._why.is_open
+
+    @property
+    def is_explained(self) -> bool:
+        """Whether `accounts` has given all that was asked for."""
+        return self._why.is_free
+
     def advance(self) -> None:
         """When things are quiet: have one node looked at, if something has happened or it is time to look again."""
         if (answer := self._what_if.take()) is not None:
             self._stranded[str(answer[0])] = answer[1] or {}
         if not self._transitions.idle or self._cluster.configuration is None or not self._what_if.is_free:
             return
-        situation, cib = self._situation(), self._cluster.cib(ruled=False)  # rules hold while another node can
+        situation, cib = self.situation(), self._cluster.cib(ruled=False)  # rules hold while another node can
         by_the_clock_s = _BY_THE_CLOCK_S if self._cluster.configured.dated else float("inf")
         again_s = by_the_clock_s if cib is self._judged_cib else _AGAIN_S
         if situation != self._judged or self._clock() - self._judged_at >= again_s:
@@ -153,7 +164,7 @@ class Outlook:
             configuration, now = self._cluster.configuration, int(self._now())
             self._what_if.ask(node, self._submit(lambda: stranded_without(cib, configuration, node, now)))
 
-    def _situation(self) -> object:
+    def situation(self) -> object:
         """What differs when the scheduler might answer otherwise: results of a transition are seen at its end."""
         return (
             self._transitions.changes,
@@ -172,6 +183,10 @@ class _Question:
     @property
     def is_free(self) -> bool:
         return self._asked is None
+
+    @property
+    def is_open(self) -> bool:
+        return self._asked is not None and not self._asked[1].done()
 
     def ask(self, about: object, answer: Future[Any]) -> None:
         self._asked = (about, answer)

@@ -56,10 +56,11 @@ _NOT_HEARD_OF = "nothing was heard of it since: bring it back when it suits you"
 @dataclass(frozen=True, slots=True)
 class _Making:
     """A document on its way. insight: as of its moment, with all standbys as unwarmed, and without accounts; None:
-    nothing was configured."""
+    nothing was configured. situation: the one of which it will tell all; None: more is to come."""
 
     filled_in: Future[StatusDoc]
     insight: Insight | None
+    situation: object
 
 
 class Reporter:
@@ -104,6 +105,7 @@ class Reporter:
         self._at = self._published_at = float("-inf")
         self._costs_s: list[float] = []  # of CPU, for each step of the last document
         self._news = True
+        self._told: object = None  # the last situation of which all was published
         self._applied: Mapping[str, Any] = {}
         self.trouble = ""
         self.unusable: list[str] = []  # sentences about keys in etcd that count as absent
@@ -118,18 +120,25 @@ class Reporter:
         news: whether anything has happened in this round; without, it is looked at again from time to time only.
         """
         self._outlook.advance()
-        self._news = self._news or news
         self._write_when_made()
+        self._news = self._news or news or (self._making is None and self._outlook.is_complete and self.lags())
         if self._making is None and self._is_due():
             self._at, self._news, self._costs_s = self._clock(), False, []
             self._making = self._timed(self._begin)
             self._write_when_made()
 
+    def lags(self) -> bool:
+        """Whether what is published does not yet tell all of the last change, such as what could not fail over now."""
+        return self._cluster.configuration is not None and self._told != self._outlook.situation()
+
     def _write_when_made(self) -> None:
         making = self._making
         if making is not None and making.filled_in.done():
             self._making = None
+            self._told = making.situation  # also if it fails: that is tried again with the next news
             self._timed(lambda: self._write(self._finish(making)))
+            if not self._outlook.is_explained:
+                self._told = None
 
     def _timed(self, step: Callable[[], T]) -> T:
         """A step of making a document, in whatever thread; it costs also when it fails."""
@@ -194,7 +203,8 @@ class Reporter:
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
             refused=self._refusals.promotions,
         )
-        return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight)
+        situation = self._outlook.situation() if self._outlook.is_complete else None
+        return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight, situation)
 
     def _finish(self, making: _Making) -> StatusDoc:
         document, insight = making.filled_in.result(), making.insight

@@ -37,3 +37,10 @@ def test_a_start_that_has_failed_is_an_error_once_nothing_more_is_tried(monkeypa
     with pytest.raises(CommandError, match="no image") as raised:
         wait(monkeypatch, Rest("", failed=failed))
     assert raised.value.code == Exit.ERROR
+
+
+def test_the_status_is_waited_for_once_the_cluster_is_at_rest_but_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+    lags = Rest("", status_lags=True)
+    assert wait(monkeypatch, Rest("transition 8", status_lags=True), lags, lags, Rest(""), Rest("")) == 4
+    monkeypatch.setattr(waiting, "_STATUS_S", 0.0)
+    assert wait(monkeypatch, lags, lags) == 1

@@ -40,13 +40,17 @@ class Desk:
     def __init__(self, world: World) -> None:
         self.world = world
         self.unwarmed: dict[str, str] = {}
-        leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1", fenced_txn=lambda **_more: 1)
+        self.published: dict[str, Any] = {}
+        leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1", fenced_txn=self._write)
         self.reporter = Reporter(
             *(world.parts, world.leader, leadership, None, lambda: self.unwarmed),
             submit=at_once,
             outlook=Outlook(world.parts, self._submit),
         )
         self.busy: list[tuple[Callable[[], Any], Future[Any]]] | None = None  # questions that nobody has answered yet
+
+    def _write(self, puts: dict[str, Any]) -> None:
+        self.published = puts["status"]
 
     def _submit(self, question: Callable[[], Any]) -> Future[Any]:
         if self.busy is None:
@@ -478,6 +482,41 @@ def test_what_runs_and_could_not_fail_over_is_a_warning(
     assert advice in finding.text
 
 
+def test_a_group_that_could_not_fail_over_is_one_warning_that_tells_of_the_member_that_is_banned() -> None:
+    members = "[{id: disk, agent: dummy}, {id: db, agent: dummy}, {id: clients, agent: dummy}]"
+    world = running(f"cluster: test\nnodes: [n1, n2, n3]\nresources:\n  - {{group: all, members: {members}}}\n")
+    assert world.where("db") == ["n2"]
+    override(world, ban_elsewhere)
+    world.settle()
+    (finding,) = Desk(world).look_ahead().findings
+    assert finding.resource == "all"
+    assert finding.text.startswith("all (db, clients) could not fail over: without n2 it would run nowhere; n1: ")
+    assert finding.text.endswith("(`hamgr clear db`)")
+
+
+@pytest.mark.parametrize("change", [standby_elsewhere, all_nodes("standby")])
+def test_the_status_lags_until_it_tells_all_of_an_order_and_that_needs_no_further_news(
+    change: Callable[[Overrides], Overrides],
+) -> None:
+    world = running()
+    desk = Desk(world)
+    desk.look_ahead()
+    assert not desk.reporter.lags()
+    override(world, change)
+    world.settle()
+    desk.busy, began = [], world.time
+    desk.reporter.publish(news=True)
+    while desk.reporter.lags():
+        assert world.time - began < 2.0
+        world.time += 0.1
+        for question, answer in desk.busy:
+            if not answer.done():
+                answer.set_result(question())
+        desk.reporter.publish(news=False)
+    (finding,) = desk.published["findings"]
+    assert "`hamgr unstandby n1`" in finding["text"]
+
+
 def test_cordoned_nodes_take_over_where_no_other_is_left_so_they_are_no_reason_for_that_warning() -> None:
     world = running()
     world.cluster_state.set_rules(tuple(NodeRule("cordoned", "db", node, "it is cordoned") for node in ("n1", "n3")))
@@ -578,7 +617,7 @@ def test_a_group_that_was_taken_out_of_the_file_is_told_of_until_its_disk_is_sto
     assert desk.look().findings == ()
 
 
-@pytest.mark.parametrize(("took_s", "made_at"), [(0.001, [1, 4, 7, 10, 13, 16, 19, 22]), (0.05, [1, 11, 21])])
+@pytest.mark.parametrize(("took_s", "made_at"), [(0.001, [1, 4, 7, 10, 13, 16, 19, 22]), (0.05, [1, 4, 11, 21])])
 def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
     took_s: float, made_at: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -590,4 +629,4 @@ def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
     for second in range(1, 23):
         desk.world.time = 1000.0 + second
         desk.reporter.publish(news=False)
-    assert made == made_at
+    assert made == made_at  # by the fourth second each node was looked at: that is told

@@ -162,7 +162,13 @@ def test_what_is_not_wanted_any_more_waits_for_nothing() -> None:
     world.until(lambda: world.ops("start", "db") != [])
     waits(world, world.ops("start", "db")[0])
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": ["db"], "failed": []}
+    assert order(world, "rest") == {
+        "doing": "",
+        "waiting": {"db": WHY},
+        "new": ["db"],
+        "failed": [],
+        "status_lags": False,
+    }
 
 
 def test_an_order_is_not_kept_waiting_by_a_start_that_has_waited_before_it() -> None:
@@ -172,12 +178,12 @@ def test_an_order_is_not_kept_waiting_by_a_start_that_has_waited_before_it() -> 
     world.advance()
     assert world.ops("start", "db") == [], "a start in vain may have others stopped"
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": []}
+    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": [], "status_lags": False}
     order(world, "cleanup")
     world.until(lambda: world.ops("start", "db") != [])
     waits(world, world.ops("start", "db")[0])
     world.until(lambda: world.transitions.idle)
-    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": []}
+    assert order(world, "rest") == {"doing": "", "waiting": {"db": WHY}, "new": [], "failed": [], "status_lags": False}
     assert [rule.why for rule in world.cluster_state.rules] == [WHY]
 
 
