@@ -335,7 +335,10 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)
             return f"another instance was promoted while {ctx.instance} was started: its pod is made anew"
-        if _has_no_donor(pod) and _was_found_empty(pod):
+        if not _has_no_donor(pod):
+            with self._guard:
+                self._empty.pop(ctx.instance, None)  # it gets its copy, and may soon be the only one
+        elif _was_found_empty(pod):
             disk = self._own_disk(ctx)
             with self._guard:
                 self._empty[ctx.instance] = _Known(disk, ctx.clock() + _EMPTY_S)

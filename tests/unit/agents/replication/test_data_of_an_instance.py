@@ -267,7 +267,7 @@ def test_a_master_that_is_replaced_while_it_starts_gets_a_pod_that_knows_so(know
     assert ended == (["u"] if anew else [])
 
 
-@pytest.mark.parametrize("change", ["a donor", "another disk", "a minute"])
+@pytest.mark.parametrize("change", ["a donor", "a copy", "another disk", "a minute"])
 def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.MonkeyPatch, change: str) -> None:
     """Its start failed, and it was banned from one node after the other."""
     now, disk, agent, pod, ended = [1000.0], ["a"], ReplicatedMariaDbAgent(), starting(prepares=False), []
@@ -281,6 +281,9 @@ def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.Monke
     assert "its disk is empty" in agent._missing(ctx, pod)
     if change == "a donor":
         pod["metadata"]["annotations"][ANNOTATION_DONORS] = "10.0.0.1:4444"
+    elif change == "a copy":  # and then the donor is lost
+        copying = starting(prepares=True)
+        agent._progress(ctx, copying, judge_pod(copying))
     elif change == "another disk":
         disk[0] = "b"
     else:
