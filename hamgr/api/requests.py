@@ -204,9 +204,9 @@ class Constrained:
 @dataclass(frozen=True, slots=True)
 class Rest:
     """What the cluster is doing, as a phrase; empty: nothing is under way, nor about to be. waiting: for what outside
-    the start of each resource waits, or that an instance is being seeded anew; new: of those, which have begun to since
-    the last order. failed: the starts since then that have failed and were not made good, a sentence each.
-    status_lags: the status document does not tell of all that yet."""
+    the start or promotion of each resource waits, or that an instance is being seeded anew; new: of those, which have
+    begun to since the last order. failed: the starts since then that have failed and were not made good, a sentence
+    each. status_lags: the status document does not tell of all that yet."""
 
     doing: str
     waiting: Mapping[str, str] = field(default_factory=dict)

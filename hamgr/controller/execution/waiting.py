@@ -44,7 +44,9 @@ class Waiting:
         self._clock = clock
         self._waits: dict[str, _Wait] = {}
         self._forgotten: dict[tuple[str, str], float] = {}  # resource and what it has waited for: since when
-        self._forgotten_at = self._ordered_at = float("-inf")
+        self._forgotten_at = float("-inf")
+        self.ordered_at = float("-inf")
+        """When the last order was given, in monotonic seconds."""
         self.last_order: object = None
         """As it was given to `note_order`."""
         self.failed: dict[str, str] = {}
@@ -64,7 +66,7 @@ class Waiting:
         pause_s = _ASK_S if known is None else min(known.pause_s * 2, _LONGEST_S)
         since = self._forgotten.pop((op.name, why), decided_at) if known is None else known.since
         self._waits[op.name] = _Wait(op, why, since, self._clock() + pause_s, pause_s, is_missing=known is None)
-        self.is_in_doubt = self.is_in_doubt or decided_at < self._ordered_at
+        self.is_in_doubt = self.is_in_doubt or decided_at < self.ordered_at
         return known is None or known.why != why
 
     def end(self, resource: str, failure: str, decided_at: float) -> None:
@@ -72,7 +74,7 @@ class Waiting:
         `begin`."""
         self._waits.pop(resource, None)
         self.failed.pop(resource, None)
-        if failure and decided_at >= self._ordered_at:
+        if failure and decided_at >= self.ordered_at:
             self.failed[resource] = failure
 
     def forget(self) -> None:
@@ -85,7 +87,7 @@ class Waiting:
     def note_order(self, order: object = None) -> None:
         """An operator has ordered something. order: the request, where it was one."""
         self.last_order = order
-        self._ordered_at, self.is_in_doubt, self.failed = self._clock(), bool(self._waits), {}
+        self.ordered_at, self.is_in_doubt, self.failed = self._clock(), bool(self._waits), {}
 
     def keep(self, wanted: Collection[str]) -> None:
         """Only those wait that would be started if they did not."""
@@ -94,7 +96,7 @@ class Waiting:
 
     def news(self) -> tuple[str, ...]:
         """What has begun to wait since the last order: so long, that order is not carried out."""
-        return tuple(name for name, wait in self._waits.items() if wait.since >= self._ordered_at)
+        return tuple(name for name, wait in self._waits.items() if wait.since >= self.ordered_at)
 
     def wake(self) -> None:
         """An object of an `AWAITED` kind has changed: it may be the one that was missing."""

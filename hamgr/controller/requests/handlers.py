@@ -130,6 +130,7 @@ class RequestHandlers:
         self._node_monitor = leader.node_monitor
         self._start_records = leader.start_records
         self._waiting = leader.waiting
+        self._refusals = leader.refusals
         self._targets = leader.targets
         self._kube = kube
         self._cache = cache
@@ -467,7 +468,9 @@ class RequestHandlers:
         waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
         seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
-        return api.Rest(doing(self._transitions, fenced), seeded | waiting, new, tuple(failed), self._status_lags())
+        new += self._refusals.news(self._waiting.ordered_at)
+        waiting = seeded | self._refusals.promotions | waiting
+        return api.Rest(doing(self._transitions, fenced), waiting, new, tuple(failed), self._status_lags())
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

@@ -29,6 +29,7 @@ class Refusals:
         """clock: monotonic seconds."""
         self._clock = clock
         self._told: dict[tuple[str, str], str] = {}  # (instance, task): the last reason
+        self._since: dict[str, float] = {}  # primitive: since when its promotions are refused, if they are
         self._alone: set[str] = set()  # promoted instances that have said so last
         self._due: float | None = None
         self._rests: dict[str, tuple[float, float]] = {}  # primitive: until when, and for how long
@@ -36,6 +37,8 @@ class Refusals:
     def note(self, instance: str, task: str, why: str) -> bool:
         """Something was refused; False: for the same reason as last time."""
         self._due = self._clock() + _PAUSE_S
+        if base_of(instance) not in self.promotions:
+            self._since[base_of(instance)] = self._clock()
         known, self._told[instance, task] = self._told.pop((instance, task), None), why  # the latest comes last
         return known != why
 
@@ -97,6 +100,10 @@ class Refusals:
     def promotions(self) -> dict[str, str]:
         """By the configured id of a primitive, why a promotion that is wanted still was refused."""
         return {base_of(instance): why for (instance, task), why in self._told.items() if task == "promote" and why}
+
+    def news(self, since: float) -> tuple[str, ...]:
+        """Those of `promotions` that were not refused before that time (monotonic seconds)."""
+        return tuple(name for name in self.promotions if self._since[name] >= since)
 
     @property
     def waiting(self) -> bool:

@@ -6,6 +6,7 @@ import dataclasses
 import json
 from collections.abc import Callable
 from concurrent.futures import Future
+from typing import Any
 
 import pytest
 from fixtures.leader_world import ModelExecutor, World
@@ -657,6 +658,26 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     assert "must follow again before the next instance is restarted" in doing(world.parts.transitions, [])
     tell("10")
     assert doing(world.parts.transitions, []) == ""
+
+
+def test_who_waits_for_an_order_does_while_the_promotion_that_it_has_asked_for_is_refused() -> None:
+    """`enable --wait` said that all was done, and nothing took writes."""
+    world = SetWorld(text=TEXT)
+    world.settle()
+    handlers = RequestHandlers(world.parts, world.leader, None, None)
+
+    def refused_after(kind: str, **body: object) -> Any:
+        handlers.carry_out(Request("1", kind, body, "me", 0.0))
+        for _ in range(100):
+            world.advance()
+            for op in list(world.executor.in_flight):
+                refuse(world, op, "its disk is awaited") if op.task == "promote" else world.end(op)
+        return handlers.carry_out(Request("2", "rest", {}, "me", 0.0))
+
+    assert not refused_after("target-role", resource="set", role="Stopped")["waiting"]
+    rest = refused_after("target-role", resource="set", role=None)
+    assert (rest["waiting"], rest["new"]) == ({"db": "its disk is awaited"}, ["db"])
+    assert refused_after("attribute", node="n1", name="rack", value="7")["new"] == []
 
 
 def test_who_waits_for_a_reseed_does_until_the_replica_follows_and_who_waits_for_another_order_does_not() -> None:
