@@ -9,7 +9,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.steps import Source
 from hamgr_agents.replication.view import Seen, look
@@ -87,14 +86,6 @@ class Group:
     def has_its_disk(self, record: SetRecord, number: int) -> bool:
         """As that of the record, by the disk that it has now."""
         return record.has_its_disk(number, self.disk(number))
-
-    def astray(self, record: SetRecord, number: int, seen: Seen) -> Writers:
-        """As that of the record, by what is seen of the instance."""
-        if number not in record.unheard:
-            return Writers()
-        is_new_copy = seen.replication is None and bool(self.seed(number))
-        as_left = number in record.disks and self.has_its_disk(record, number) and not is_new_copy
-        return record.astray(number, seen.state, as_left=as_left)
 
     def copies(self) -> Copies:
         """Which copy of the data each instance has now."""

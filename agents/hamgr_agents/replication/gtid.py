@@ -1,12 +1,19 @@
-"""GTID positions of MariaDB, ``DOMAIN-SERVER-SEQUENCE``: what a server has, and what it lacks that another one has."""
+"""GTID positions of MariaDB, ``DOMAIN-SERVER-SEQUENCE``: what a server has, and what it lacks that another one has.
+
+A GTID does not name one transaction for ever: a server that has lost its last ones, to a snapshot say, gives their
+numbers to others. So where a set goes on without what somebody may have, its history gets a *mark*: a transaction that
+changes nothing, under a `server_id` that is used this once. ``gtid_binlog_state`` tells for good who has that.
+"""
 
 from __future__ import annotations
 
+import random
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 _GTID = re.compile(r"(\d+)-(\d+)-(\d+)")
+_MARKS = range(2**31, 2**32)  # the upper half of what a server_id can be
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +28,10 @@ class Position:
     def __str__(self) -> str:
         """As MASTER_GTID_WAIT takes it, which looks at domain and sequence; the server's number there is none."""
         return ",".join(f"{domain}-0-{sequence}" for domain, sequence in sorted(self.last.items()))
+
+    def shown(self) -> str:
+        """For people, who would search a binary log in vain for server 0."""
+        return ",".join(f"{domain}-*-{sequence}" for domain, sequence in sorted(self.last.items()))
 
     def covers(self, other: Position) -> bool:
         """Whether a server that is here has all that one at ``other`` has."""
@@ -56,21 +67,42 @@ class Writers:
         Whoever has anything that it wrote since then has followed it. Sequence numbers alone do not tell: another
         server may have used the same ones again.
         """
-        return Writers() if self.has_gone_on(server, began) else self.since(began)
+        return Writers() if self.has_gone_on(server, began) else self._since(began)
 
-    def since(self, began: Position) -> Writers:
-        """All that is here of after ``began``, whoever wrote it."""
+    def past_marks(self, other: Writers) -> Writers:
+        """What is here in place of a mark of ``other``, and after it: that is of a history which was given up."""
+        found = Writers()
+        for (domain, server), at in other.last.items():
+            if is_mark(server) and not self.has_of(server):
+                found = found.joined(Writers({who: n for who, n in self.last.items() if who[0] == domain and n >= at}))
+        return found
+
+    def has_of(self, server: int) -> bool:
+        """Whether anything is here that ``server`` wrote."""
+        return any(writer == server for _, writer in self.last)
+
+    def _since(self, began: Position) -> Writers:
         return Writers({who: sequence for who, sequence in self.last.items() if sequence > began.last.get(who[0], 0)})
 
     def has_gone_on(self, server: int, began: Position) -> bool:
         """Whether anything is here that ``server`` wrote after ``began``."""
-        return any(writer == server for _, writer in self.since(began).last)
+        return self._since(began).has_of(server)
 
     def __bool__(self) -> bool:
         return bool(self.last)
 
     def __str__(self) -> str:
         return ",".join(f"{domain}-{server}-{sequence}" for (domain, server), sequence in sorted(self.last.items()))
+
+
+def new_mark() -> int:
+    """By chance: a count would begin anew when the set's record is lost."""
+    return random.SystemRandom().choice(_MARKS)
+
+
+def is_mark(server: int) -> bool:
+    """Whether a `server_id` is that of a mark."""
+    return server in _MARKS
 
 
 def position(text: str) -> Position:

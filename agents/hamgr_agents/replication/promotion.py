@@ -10,10 +10,10 @@ from dataclasses import dataclass, replace
 
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
-from hamgr_agents.replication.gtid import Position, highest
+from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
 from hamgr_agents.replication.recovery import CHOOSE, IF_LOST, Heard, Promote, judge, left_behind, surpassing
-from hamgr_agents.replication.settings import ACCOUNTS
+from hamgr_agents.replication.settings import ACCOUNTS, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
     Unapplied,
@@ -27,6 +27,7 @@ from hamgr_agents.replication.steps import (
     stop_following,
     stop_receiving,
     why_unfit,
+    write_mark,
 )
 from hamgr_agents.replication.view import Seen, look, replication
 from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
@@ -142,9 +143,17 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
         begin_history(session)
     if record.handover is not None or record.anew or group.me not in record.disks:
         group.update(lambda now: now.promoted(group.me, "", disk=group.disk(group.me)))
-    waits = not (record.alone and group.terms.degrade)
-    open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
+    _open(group, session, record, waits=not (record.alone and group.terms.degrade))
     return Promoted(f"{group.names[group.me]} goes on as the master: it has its disk, and nobody was promoted since")
+
+
+def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
+    """Have the master on record take writes, the marks first: who has any of those writes has the marks too."""
+    if record.marks_missing(Writers()):
+        for mark in record.marks_missing(look(session).state):
+            stop_following(session)
+            write_mark(session, mark)
+    open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
 
 
 def _compare(group: Group, record: SetRecord, own: Seen) -> None:
@@ -194,11 +203,14 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     in_s = _ALONE_S if handover is None else handover.until - time.time()
     until = min(until, time.monotonic() + in_s)
     has_all, own = False, look(session)
-    if group.me in record.unrelated or _have_parted(own, seen):
+    if group.me in record.unrelated or _have_parted(own, seen) or own.state.past_marks(seen.state):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
             raise Refused(f"{told}: {CHOOSE}", master)
         return _by_order(group, session, record, until, accepted_by)
+    filtered = own.why_no_copy(had_filter=True) if _may_lack_rows(own, record, group.me) else ""
+    if filtered and not accepted_by:
+        raise Refused(f"{name} is not promoted: {filtered}", master)
     if record.is_outdated(master_follows=seen.replication is not None):
         if own.replication is not None and accepted_by:
             return _by_order(group, session, record, until, accepted_by)
@@ -214,7 +226,9 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
             raise Refused(f"{name} has not caught up with {old} in the time that there was: {old} goes on", master)
     stop_receiving(session)  # read-only does not bind root: from now on that is not acknowledged here any more
     if (written := _written_by(group, master, last)) != last and not accepted_by:
-        raise Refused(f"{old} was written to while it was read-only, by root say, up to {written}: it goes on", master)
+        raise Refused(
+            f"{old} was written to while it was read-only, by root say, up to {written.shown()}: it goes on", master
+        )
     own = look(session)
     # One that follows nobody was promoted since, whatever the record says: what it has written is the set's.
     apart = own.replication is not None and own.state.beyond(seen.state)
@@ -224,9 +238,17 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if apart and seen.state.beyond(own.state):  # only by their numbers has it the master's
         return _by_order(group, session, record, until, accepted_by)
     _become_master(group, session, own)
+    if filtered:
+        lost = f"the rows that its filter has left out, which {old} has"
+        return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
     if apart:
         return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
+
+
+def _may_lack_rows(seen: Seen, record: SetRecord, number: int) -> bool:
+    """Whether it has a filter, or has had one: its GTIDs do not tell."""
+    return number in record.incomplete or (seen.replication is not None and bool(seen.replication.filters))
 
 
 def _by_order(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
@@ -245,10 +267,10 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
         raise Refused(told, better, has_more=True)
     behind = left_behind(record, group.me, own, heard, in_doubt)
     if record.master == group.me:
-        group.update(lambda now: now.gone_on_without(behind, str(own.written), own.state))
-        _go_on(group, session, record)
+        mark = new_mark()
+        _go_on(group, session, group.update(lambda now: now.gone_on_without(behind, str(own.written), own.state, mark)))
     else:
-        _become_master(group, session, own, behind)
+        _become_master(group, session, own, behind, by_order=True)
     names = " and ".join(map(group.name, behind))
     losses = [f"what only {names} {'has' if len(behind) == 1 else 'have'}"] if behind else []
     lost = ", and ".join(losses if unapplied is None else [*losses, f"what it has not applied: {unapplied}"])
@@ -314,7 +336,9 @@ def _written_by(group: Group, master: int, before: Position) -> Position:
     try:
         return group.look_at(master).written
     except Exception as error:  # pymysql's own, which is not to be imported for this
-        raise Refused(f"{group.name(master)} had come to {before}, and answers no more: {said(error)}") from error
+        raise Refused(
+            f"{group.name(master)} had come to {before.shown()}, and answers no more: {said(error)}"
+        ) from error
 
 
 def _succeed(
@@ -349,7 +373,8 @@ def _succeed(
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
     own = look(session)
     keeps = highest((own.written, own.applied))
-    _become_master(group, session, own, {*missing, *(n for n, each in heard.items() if not keeps.covers(each.has))})
+    behind = {*missing, *(n for n, each in heard.items() if not keeps.covers(each.has))}
+    _become_master(group, session, own, behind, by_order=bool(accepted_by))
     return Promoted(judged.reason, judged.lost)
 
 
@@ -368,7 +393,9 @@ def _is_back(group: Group, master: int) -> bool:
         return False
 
 
-def _become_master(group: Group, session: Session, seen: Seen, unheard: Collection[int] = ()) -> None:
+def _become_master(
+    group: Group, session: Session, seen: Seen, unheard: Collection[int] = (), *, by_order: bool = False
+) -> None:
     """On record before it takes writes: whatever comes in between, its predecessor is replaced from then on."""
     if not seen.has() and not seen.written:
         begin_history(session)
@@ -379,7 +406,8 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
     def promoted(now: SetRecord) -> SetRecord:
         if group.me in now.unrelated:
             now = now.gone_back_to(group.me, group.copies())
-        return now.promoted(group.me, alone, at, disk, unheard, seen.state)
+        mark = new_mark() if by_order or now.marks_missing(seen.state) else 0  # the last one has not got here
+        return now.promoted(group.me, alone, at, disk, unheard, seen.state, mark)
 
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
         stopped = pool.submit(stop_following, session)
@@ -388,7 +416,7 @@ def _become_master(group: Group, session: Session, seen: Seen, unheard: Collecti
     if not group.terms.degrade:  # writes will wait for replicas: have them log in at once
         with suppress(PermissionError):  # the next monitor tells that
             keep_replica_account(session, group.terms.account, group.terms.password, tls=group.all_have_tls())
-    open_for_writes(session, waits=not group.terms.degrade, events=group.terms.events, disabled=record.disabled_events)
+    _open(group, session, record, waits=not group.terms.degrade)
 
 
 def _heard(group: Group, record: SetRecord, number: int) -> Heard:
@@ -417,9 +445,11 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
         return Heard(group.names[number], Position(), _UNRELATED, apart=True)
-    if apart := group.astray(record, number, seen):
+    if apart := record.astray(number, seen.state):
         told = f"it has transactions that the set went on without, up to {apart}"
-        return Heard(group.names[number], Position(), told, apart=True)
+        # Where its master has used their GTIDs anew, it may have followed on from there, and acknowledged.
+        counts = number in record.armed and number in record.told and apart.has_of(server_id(record.told[number]))
+        return Heard(group.names[number], seen.has() if counts else Position(), told, apart=True)
     if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):
         return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
     is_errant = not seen.has().covers(seen.written)

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from hamgr_agents.replication.gtid import Position, Writers, position
+from hamgr_agents.replication.gtid import Position, Writers, is_mark, position
 from hamgr_agents.replication.settings import server_id
 
 LOST = "what was on record of the set was lost"
@@ -45,7 +45,7 @@ class SetRecord:
     replaced: Mapping[int, str] = field(default_factory=dict)  # former masters that have not rejoined, and by which
     # failover they were replaced: TERM@POSITION, where the next one began
     unheard: Mapping[int, str] = field(default_factory=dict)  # who was left behind at a promotion, nor followed since,
-    # and which: SERVER@POSITION, who was promoted and where it began
+    # and which: SERVER@POSITION, who was promoted, or its mark, and where it began; blanks between several
     handover: Handover | None = None
     disks: Mapping[int, str] = field(default_factory=dict)  # with which disk each last had its part
     told: Mapping[int, int] = field(default_factory=dict)  # whom each replica was last told to follow
@@ -99,28 +99,29 @@ class SetRecord:
         disk: str = "",
         unheard: Iterable[int] = (),
         state: Writers | None = None,
+        mark: int = 0,
     ) -> SetRecord:
         """``number`` is the master from now on; its predecessor has to rejoin. alone: of a new one, to which nobody
         acknowledges yet. at, state: where it begins, and who has written what until there. unheard: who was not asked
         what it has, or has more. One that was the master already goes on with the replicas that it had, and one that
-        was it before with those that were told to follow nobody else since."""
+        was it before with those that were told to follow nobody else since. mark: that its history gets; 0: none."""
         if self.master == number and self.has_its_disk(number, disk):
             return replace(self, handover=None, anew=False).with_disk(number, disk)
         term = self.term + 1
         replaced = {n: t for n, t in self.replaced.items() if n != number}
         if self.master not in (None, number):
             replaced[self.master] = f"{term}@{at}"
-        missed = {n: self._missed(n, state or Writers(), f"{number + 1}@{at}") for n in {*self.unheard, *unheard}}
+        server = mark or server_id(number)
+        missed = {n: self._missed(n, state or Writers(), server, at) for n in {*self.unheard, *unheard}}
         missed.pop(number, None)
         told = {replica: master for replica, master in self.told.items() if replica != number}
         armed = frozenset(replica for replica, master in told.items() if master == number)
         found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
         return self._carried_on(found, number).with_disk(number, disk)
 
-    def gone_on_without(self, numbers: Iterable[int], at: str, state: Writers) -> SetRecord:
-        """The master goes on by order, though these may have more. at, state: as in `promoted`."""
-        began = f"{server_id(self.master or 0)}@{at}"
-        return replace(self, unheard={**self.unheard, **{n: self._missed(n, state, began) for n in numbers}})
+    def gone_on_without(self, numbers: Iterable[int], at: str, state: Writers, mark: int) -> SetRecord:
+        """The master goes on by order, though these may have more. at, state, mark: as in `promoted`."""
+        return replace(self, unheard={n: self._missed(n, state, mark, at) for n in {*self.unheard, *numbers}})
 
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
@@ -147,21 +148,21 @@ class SetRecord:
         anew = apart and not self.has_had_a_part(number)
         return replace(self, unrelated=_marked(self.unrelated, number, disk, seed, anew=anew))
 
-    def _missed(self, absent: int, state: Writers, new: str) -> str:
-        """The first promotion that somebody has missed and of which something is left."""
-        server, began = _promotion(self.unheard.get(absent, ""))
-        return self.unheard[absent] if server and state.has_gone_on(server, began) else new
+    def _missed(self, absent: int, state: Writers, server: int, at: str) -> str:
+        """Of the promotions that somebody has missed, and of which something is left: the first, and all with marks."""
+        left = [(s, began) for s, began in _promotions(self.unheard.get(absent, "")) if state.has_gone_on(s, began)]
+        new = [f"{server}@{at}"] if is_mark(server) or not left else []
+        return " ".join((*(f"{s}@{began}" for s, began in left), *new))
 
-    def astray(self, number: int, state: Writers, *, as_left: bool = False) -> Writers:
-        """What an instance has that no master of the set has gone on with since it was heard last.
+    def astray(self, number: int, state: Writers) -> Writers:
+        """What an instance has that no master of the set has gone on with since it was heard last."""
+        found = (state.astray(server, began) for server, began in _promotions(self.unheard.get(number, "")))
+        return next(filter(None, found), Writers())
 
-        as_left: it has the data that it had then, and no new copy. Unless it was following the new master
-        already, it has nothing of that one: what looks so is of an earlier term, taken back and numbered anew."""
-        server, began = _promotion(self.unheard.get(number, ""))
-        if not server:
-            return Writers()
-        may_follow = number in self.armed or (number in self.told and server_id(self.told[number]) == server)
-        return state.since(began) if as_left and not may_follow else state.astray(server, began)
+    def marks_missing(self, state: Writers) -> list[int]:
+        """The marks that the master's history is to have, and that are not in this state."""
+        servers = {server for missed in self.unheard.values() for server, _ in _promotions(missed)}
+        return sorted(server for server in servers if is_mark(server) and not state.has_of(server))
 
     def begun_anew(self, numbers: Collection[int]) -> SetRecord:
         """Once all disks on record are gone, and with them all that it says of data, but for who had the newest.
@@ -221,10 +222,9 @@ def _marked(marks: Copies, number: int, disk: str, seed: str, *, anew: bool) -> 
     return others | {number: (disk, seed)} if anew else others
 
 
-def _promotion(text: str) -> tuple[int, Position]:
-    """Of SERVER@POSITION; server 0: there is none."""
-    server, _, began = text.partition("@")
-    return int(server or 0), position(began)
+def _promotions(text: str) -> list[tuple[int, Position]]:
+    """Of each SERVER@POSITION."""
+    return [(int(server), position(began)) for server, _, began in (each.partition("@") for each in text.split())]
 
 
 def from_json(value: Mapping[str, Any]) -> SetRecord:

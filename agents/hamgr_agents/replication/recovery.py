@@ -64,12 +64,11 @@ def judge(
     one in none has as much.
     """
     own = heard[me]
-    better = _furthest(heard)
+    better, keeps = _furthest(heard), own.has if own.stuck_at is None else own.stuck_at
     if own.trouble:
         told = f"{own.name} is not promoted: {own.trouble}"
         if not accepted_by:
             return Refuse(told, better)
-        keeps = own.has if own.stuck_at is None else own.stuck_at
         if better is not None and heard[better].has and heard[better].has.covers(keeps):
             other = f"; {heard[better].name} can be, if you name its node" if own.apart else ""
             return Refuse(told + other, better, has_more=not own.apart)
@@ -92,11 +91,12 @@ def judge(
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
     if lacking:
-        lost = f"at least {_transactions(lacking)}"
+        lost = f"at least {_transactions(keeps.lacks(everything))}"
     elif awaited:
         absent = sorted({record.master or 0, *record.armed} - heard.keys())
         names = " or ".join(missing.get(number, f"instance {number}") for number in absent)
-        lost = f"what only {names} has, after GTID {own.has}" if own.has else f"all that {names} has"
+        lost = f"what only {names} has, after GTID {keeps.shown()}" if keeps else f"all that {names} has"
+        lost += f"; {own.name} is no whole copy: {own.trouble}" if own.trouble else ""
     else:
         lost = f"what it has not applied: {own.trouble}"
     return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
@@ -111,14 +111,15 @@ def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]
     def has_more(seen: Seen) -> bool:
         return not has.covers(_kept(seen)) and not own.state.beyond(seen.state)
 
-    found = [n for n, seen in others.items() if n not in given_up and _are_related(record, me, n) and has_more(seen)]
+    related = {n: seen for n, seen in others.items() if _are_related(record, me, own, n, seen)}
+    found = [n for n, seen in related.items() if n not in given_up and has_more(seen)]
     return max(found, key=lambda number: has.lacks(_kept(others[number])), default=None)
 
 
 def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen], in_doubt: Set[int]) -> list[int]:
     """Which instances have transactions that ``me`` has not, or may have."""
     apart = {n for n, seen in others.items() if seen.state.beyond(own.state) or not own.has().covers(seen.has())}
-    apart |= {number for number in others if not _are_related(record, me, number)}
+    apart |= {n for n, seen in others.items() if not _are_related(record, me, own, n, seen)}
     return sorted(apart | in_doubt)
 
 
@@ -127,9 +128,11 @@ def _kept(seen: Seen) -> Position:
     return seen.has() if seen.replication is None else seen.applied
 
 
-def _are_related(record: SetRecord, one: int, other: int) -> bool:
+def _are_related(record: SetRecord, me: int, own: Seen, other: int, seen: Seen) -> bool:
     """Whether their GTIDs can be compared: those of two histories say nothing of each other."""
-    return (one in record.unrelated) == (other in record.unrelated)
+    if own.state.past_marks(seen.state) or seen.state.past_marks(own.state):
+        return False
+    return (me in record.unrelated) == (other in record.unrelated)
 
 
 def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int, str]) -> str:

@@ -157,6 +157,12 @@ def begin_history(session: Session) -> None:
     session.run("FLUSH PRIVILEGES")
 
 
+def write_mark(session: Session, mark: int) -> None:
+    """Write a transaction that changes nothing under that `server_id`. For a server that applies nothing any more."""
+    apply_without_waiting(session)
+    session.run(f"SET STATEMENT server_id = {mark} FOR FLUSH PRIVILEGES")
+
+
 def set_history(session: Session, state: Writers) -> None:
     """Begin the binary log anew, knowing who has written what. For a server that follows nobody and takes no writes."""
     ordered = sorted(state.last.items(), key=lambda each: each[1])  # of a domain, the last one is its position

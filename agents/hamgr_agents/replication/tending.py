@@ -321,13 +321,16 @@ def tend_replica(group: Group, since: Since) -> State:
     if master.written and not (seen.written or seen.applied):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
-    apart = seen.state.beyond(master.state) or group.astray(record, group.me, seen)
+    given_up = record.astray(group.me, seen.state) or seen.state.past_marks(master.state)
+    apart = seen.state.beyond(master.state) or given_up
     if apart and record.is_guess and master.read_only:  # it may be the real master
         return _beside_a_guess(group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
         _disarm(group, record, seen)
         return _unrelated(group, record, apart or seen.state, master.state)
     if apart:
+        if given_up and not master.read_only:  # by its numbers the master would let it follow, and acknowledge
+            _disarm(group, record, seen)
         return _diverged(group, record, apart, master.state)
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):

@@ -79,7 +79,9 @@ class Seen:
             return f"it leaves rows out, by {' and '.join(self.replication.filters)}; `hamgr reseed` repairs it"
         if had_filter:
             return "it has had a filter, and may lack rows; `hamgr reseed` repairs it"
-        return "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written}"
+        return (
+            "" if self.has().covers(self.written) else f"it has transactions of its own, up to {self.written.shown()}"
+        )
 
 
 _LOOK = (

@@ -42,9 +42,11 @@ class Walk:
     rows: int = 0
     acknowledged: set[int] = field(default_factory=set)
     given_up: set[int] = field(default_factory=set)  # by orders
-    rejoined: dict[int, str] = field(default_factory=dict)  # the note that prepare.sh leaves on a disk
+    rejoined: dict[int, str | None] = field(default_factory=dict)  # the note that prepare.sh leaves on a disk
     leanings: dict[str, float] = field(default_factory=dict)  # each history has much of some steps, few of others
     told: list[str] = field(default_factory=list)
+    loses_disks: bool = False  # or else records: with both gone, nothing tells that a disk is an old one
+    snapshots: set[int] = field(default_factory=set)  # of whose disks there is one
 
     def running(self) -> list[int]:
         return [each.number for each in self.made.databases if each.process is not None]
@@ -55,7 +57,13 @@ class Walk:
         able = {0} if self.made.record.master is None else set(range(len(self.made.databases)))
         replicas, down = [n for n in up if n != self.master], sorted(able & self.made.gone)
         heirs = [n for n in replicas if n in able]
-        choices = [(self.write, master, 7), (self.die_writing, master, 1.5), (self.lose_record, master, 1)]
+        choices = [(self.write, master, 7), (self.die_writing, master, 1.5)]
+        if self.loses_disks:
+            choices += [(self.take_snapshot, up, 1.5), (self.restore, sorted(self.snapshots & self.made.gone), 4)]
+        else:
+            choices += [(self.lose_record, master, 1)]
+        choices += [(self.reseed, replicas if master and self.made.record.master == self.master else [], 0.7)]
+        choices += [(self.compare, master, 1.5)]
         choices += [(self.stop_io, replicas, 1.5), (self.stop_sql, replicas, 1), (self.kill, up, 2)]
         choices += [(self.start, down, 4), (self.tend, up, 2), (self.tend_all, up, 3), (self.order, heirs, 3)]
         choices += [(self.switch_over, heirs, 1.5) if master else (self.fail_over, heirs, 6)]
@@ -100,6 +108,22 @@ class Walk:
         if not is_harmless:
             self.tend(number)
 
+    def take_snapshot(self, number: int) -> None:
+        self.made.databases[number].take_snapshot()
+        self.snapshots.add(number)
+
+    def restore(self, number: int) -> None:
+        self.made.databases[number].restore()
+        self.snapshots.remove(number)
+        self.made.disks[number] = f"disk of step {len(self.told)}"
+        self.start(number)
+
+    def reseed(self, number: int) -> None:
+        self.made.copy(number, of=self.master)
+        self.snapshots.discard(number)
+        self.made.seeds[number], self.rejoined[number] = f"anna {len(self.told)}", self.made.record.replaced.get(number)
+        assert "kept out" not in self.made.tend(number).told
+
     def stop_io(self, number: int) -> None:
         self.made.databases[number].sql("STOP SLAVE IO_THREAD")
 
@@ -114,7 +138,8 @@ class Walk:
     def start(self, number: int) -> None:
         """As prepare.sh has it: a master that was replaced starts once as a replica, which takes back its last."""
         database, replaced = self.made.databases[number], self.made.record.replaced.get(number)
-        if replaced not in (None, self.rejoined.get(number)):
+        is_its_disk = self.made.record.has_its_disk(number, self.made.disk(number))
+        if is_its_disk and replaced not in (None, self.rejoined.get(number)):
             self.rejoined[number] = replaced
             (end := database.home / "end.sql").write_text("SHUTDOWN;\n")
             database.launch("--skip-networking", f"--init-file={end}", "--init-rpl-role=SLAVE")
@@ -177,11 +202,23 @@ class Walk:
                 self.fail_over(number, by)
             assert self.master is not None, "all instances run, and no order makes one the master"
 
+    def compare(self, master: int) -> None:
+        """Whoever is let follow comes to have the master's rows."""
+        self.tend_all(master)
+        self.tend_all(master)
+        for number in set(self.running()) - {master}:
+            if not self.made.tend(number).broken and self.made.look(number).applied.covers(
+                self.made.look(master).written
+            ):
+                assert self.made.databases[number].ids() == self.made.databases[master].ids(), (
+                    f"{number} has other rows"
+                )
+
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_no_history_loses_a_row_unannounced(databases: Callable[[int], list[Database]], seed: int) -> None:
     chance = random.Random(seed)
-    walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance)
+    walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance, loses_disks=seed % 2 == 1)
     walk.made.copies = False
     try:
         for _ in range(STEPS):

@@ -552,6 +552,7 @@ def test_no_failover_goes_to_the_history_that_an_order_has_left(databases: Datab
     made.databases[1].sql(*rows(range(200, 240)))
     made.demote(1)
     made.promote(0, accepted_by="anna")
+    made.copy(2, of=0)  # it has the mark of the first order
     fails_over_to(made, 0, 2, left_behind=1)
 
 
@@ -559,29 +560,6 @@ def test_no_failover_goes_to_the_real_master_that_a_guess_has_gone_on_without(da
     made = wrongly_guessed(databases, with_leftover=False)
     made.promote(1, accepted_by="anna")
     fails_over_to(made, 1, 0, left_behind=2)
-
-
-def test_a_gtid_that_was_taken_back_and_used_anew_makes_no_copy(databases: Databases) -> None:
-    """The replica that had the first one followed on from there, with that row in place of the master's."""
-    made = started(databases, 3)
-    first, second, third = made.databases
-    before = first.sql("SELECT @@gtid_binlog_pos")[0][0]
-    first.sql(*rows(range(1, 2)))
-    wait_until(lambda: second.ids() == third.ids() == {1})
-    first.kill()
-    made.gone = {0}
-    made.promote(1)
-    made.settle()
-    first.start()  # and takes its last transaction back, as a master that was replaced may
-    first.sql("SET sql_log_bin = 0", "DELETE FROM app.t", "RESET MASTER", f"SET GLOBAL gtid_binlog_state = '{before}'")
-    second.kill()
-    third.kill()
-    made.gone = {1, 2}
-    made.promote(0, accepted_by="anna")
-    first.sql(*rows(range(2, 5)))
-    third.start()
-    made.gone = {1}
-    assert "kept out" in made.tend(2).told
 
 
 def test_a_former_replica_is_known_under_another_name_of_the_cluster(databases: Databases) -> None:

@@ -255,14 +255,9 @@ def test_a_replica_on_a_snapshot_of_the_master_goes_on_from_where_that_was(datab
     made = started(databases, 2)
     master, replica = made.databases
     written(made, 0)
-    snapshot = replica.home / "snapshot"
-    master.signal(signal.SIGSTOP)
-    shutil.copytree(master.data, snapshot)
-    master.signal(signal.SIGCONT)
+    replica.take_snapshot(master)
     more = written(made, 0, first=1_000_000)
-    replica.kill()
-    shutil.rmtree(replica.data)
-    snapshot.rename(replica.data)
+    replica.restore()
     replica.start()
     made.disks[1] = "another"
     made.settle()
@@ -271,14 +266,9 @@ def test_a_replica_on_a_snapshot_of_the_master_goes_on_from_where_that_was(datab
 
 def _back_to(database: Database, work: Callable[[], Writer]) -> Writer:
     """Take a snapshot of its disk, do some work, and have its disk replaced by one made of the snapshot."""
-    snapshot = database.home / "snapshot"
-    database.signal(signal.SIGSTOP)
-    shutil.copytree(database.data, snapshot)
-    database.signal(signal.SIGCONT)
+    database.take_snapshot()
     done = work()
-    database.kill()
-    shutil.rmtree(database.data)
-    snapshot.rename(database.data)
+    database.restore()
     database.start()
     return done
 
@@ -660,7 +650,7 @@ def test_an_errant_transaction_keeps_a_replica_out(databases: Databases) -> None
 
 @pytest.mark.parametrize(
     ("writes", "why"),
-    [(False, "it has transactions of its own, up to 0-0-"), (True, "what it had received is not applied: ")],
+    [(False, "it has transactions of its own, up to 0-*-"), (True, "what it had received is not applied: ")],
 )
 def test_a_replica_with_transactions_of_its_own_keeps_no_other_from_being_promoted(
     databases: Databases, writes: bool, why: str

@@ -64,7 +64,7 @@ def test_nobody_is_promoted_while_only_a_missing_disk_may_have_acknowledged_rows
     accepted = judge(record, 1, {1: has(10)}, missing, accepted_by="anna")
     assert isinstance(accepted, Promote)
     assert accepted.lost.startswith("what only db:0")
-    assert accepted.lost.endswith("after GTID 0-0-10")
+    assert accepted.lost.endswith("after GTID 0-*-10")
     assert "by order of anna" in accepted.reason
 
 

@@ -1,0 +1,193 @@
+"""After an order: the history that was given up never passes for the set's, and a true copy always does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from unittest.mock import Mock
+
+import pytest
+from fixtures.databases import Database, needs_mariadb
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication import promotion
+from hamgr_agents.replication.promotion import Refused
+from hamgr_agents.replication.steps import follow
+from hamgr_agents.replication.tending import tend_master
+
+pytestmark = needs_mariadb
+Databases = Callable[[int], list[Database]]
+
+
+def write(database: Database, numbers: range) -> None:
+    database.sql(*(f"INSERT INTO app.t VALUES ({number}, 1)" for number in numbers))
+
+
+def on_a_snapshot(databases: Databases, count: int = 2) -> ReplicatedSet:
+    """All are down and the master's disk is lost. It has one of last night, which lacks ten rows that db:1 has."""
+    made = started(databases, count)
+    first, second, *_ = made.databases
+    write(first, range(1, 4))
+    first.take_snapshot()
+    write(first, range(100, 110))
+    wait_until(lambda: 109 in second.ids())
+    for each in made.databases:
+        each.kill()
+    made.disks[0], made.gone = "made-of-a-snapshot", set(range(1, count))
+    first.restore()
+    first.start()
+    return made
+
+
+def bring_back(made: ReplicatedSet, number: int) -> None:
+    made.databases[number].start()
+    made.gone.discard(number)
+
+
+@pytest.mark.parametrize("record", ["kept", "lost"])
+def test_a_replica_stays_out_when_its_master_has_used_all_of_its_gtids_anew(databases: Databases, record: str) -> None:
+    """It rejoined, and the next failover lost what was acknowledged since the order."""
+    made = on_a_snapshot(databases)
+    made.promote(0, accepted_by="anna")
+    write(made.databases[0], range(200, 215))
+    if record == "lost":
+        made.shared.value = {}
+    tend_master(made.group(0), made.since)
+    bring_back(made, 1)
+    assert "kept out" in made.tend(1).told
+    made.copy(1, of=0)
+    made.seeds[1] = "anna 1"
+    made.settle()
+
+
+def test_an_order_that_was_cut_short_leaves_its_mark(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
+    made = on_a_snapshot(databases)
+    monkeypatch.setattr(promotion, "write_mark", Mock(side_effect=ConnectionError))
+    with pytest.raises(ConnectionError):
+        made.promote(0, accepted_by="anna")
+    monkeypatch.undo()
+    assert "goes on as the master" in made.promote(0).reason
+    write(made.databases[0], range(200, 215))
+    made.copy(1, of=0)
+    made.settle()
+    assert not made.record.unheard
+
+
+def test_what_a_replica_of_the_old_history_has_acknowledged_is_not_lost(databases: Databases) -> None:
+    """It follows by itself before a monitor has seen it, and by its numbers the master lets it."""
+    made = on_a_snapshot(databases, 3)
+    first, second, third = made.databases
+    made.promote(0, accepted_by="anna")
+    write(first, range(200, 215))
+    made.copy(2, of=0)
+    made.settle()
+    bring_back(made, 1)
+    made.shared.value["armed"], made.shared.value["told"] = [1, 2], {"1": 0, "2": 0}  # it was never proved gone
+    with second.session() as session:
+        follow(session, first.source())
+    third.sql("STOP SLAVE IO_THREAD")
+    write(first, range(300, 303))
+    first.kill()
+    made.gone = {0}
+    with pytest.raises(Refused, match="db:2 lacks 3 transactions"):
+        made.promote(2)
+
+
+@pytest.mark.parametrize("since", [4, 15])
+def test_an_order_back_to_the_history_that_was_given_up_tells_the_loss(databases: Databases, since: int) -> None:
+    """The master of the meantime followed, with other rows."""
+    made = on_a_snapshot(databases)
+    made.promote(0, accepted_by="anna")
+    write(made.databases[0], range(200, 200 + since))
+    bring_back(made, 1)
+    made.tend(1)
+    made.demote(0)
+    assert made.promote(1, accepted_by="anna").lost == "what only db:0 has"
+    write(made.databases[1], range(300, 320))
+    assert "kept out" in made.tend(0).told
+
+
+@pytest.mark.parametrize("tended", [True, False])
+def test_a_gtid_that_was_taken_back_and_used_anew_makes_no_copy(databases: Databases, tended: bool) -> None:
+    """The replica that had the first one followed on from there, with that row in place of the master's."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    before = first.sql("SELECT @@gtid_binlog_pos")[0][0]
+    write(first, range(1, 2))
+    wait_until(lambda: second.ids() == third.ids() == {1})
+    first.kill()
+    made.gone = {0}
+    made.promote(1)
+    if tended:
+        made.settle()
+    first.start()  # and takes its last transaction back, as a master that was replaced may
+    first.sql("SET sql_log_bin = 0", "DELETE FROM app.t", "RESET MASTER", f"SET GLOBAL gtid_binlog_state = '{before}'")
+    second.kill()
+    third.kill()
+    made.gone = {1, 2}
+    made.promote(0, accepted_by="anna")
+    write(first, range(2, 5))
+    bring_back(made, 2)
+    assert "kept out" in made.tend(2).told
+
+
+@pytest.mark.parametrize("by", ["", "anna"])
+def test_a_copy_onto_a_disk_that_was_emptied_is_a_replica(databases: Databases, by: str) -> None:
+    """Nobody has ordered it, and it is the same disk."""
+    made = started(databases, 2)
+    made.databases[0].kill()
+    made.gone = {0}
+    made.promote(1, accepted_by=by)
+    write(made.databases[1], range(4, 8))
+    made.copy(0, of=1)
+    made.settle()
+
+
+def test_one_that_has_followed_by_itself_is_a_replica_after_it_was_disarmed(databases: Databases) -> None:
+    """hamgr does not reach db:2, which goes on replicating from db:0; later its node is fenced."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    process, third.process = third.process, None
+    try:
+        made.demote(0)
+        made.promote(1)
+        made.settle()
+        write(second, range(1, 3))
+        second.kill()
+        made.gone = {1}
+        made.promote(0)
+        bring_back(made, 1)
+        made.settle()
+        write(first, range(3, 6))
+        wait_until(lambda: 5 in third.ids())
+    finally:
+        third.process = process
+    third.kill()
+    made.gone = {2}
+    wait_until(lambda: made.tend(0) and 2 not in made.record.armed)
+    bring_back(made, 2)
+    made.settle()
+
+
+def test_an_order_tells_from_where_rows_are_lost_when_applying_has_stopped(databases: Databases) -> None:
+    made = started(databases, 2)
+    first, second = made.databases
+    second.sql("SET sql_log_bin = 0", "INSERT INTO app.t VALUES (1, 0)")
+    write(first, range(1, 30))
+    wait_until(lambda: made.look(1).replication.broken)
+    wait_until(lambda: made.tend(0) and made.record.alone)
+    first.kill()
+    made.gone = {0}
+    assert "after GTID 0-*-1; db:1 is no whole copy" in made.promote(1, accepted_by="anna").lost
+
+
+def test_a_replica_that_has_had_a_filter_takes_over_by_order_alone_which_tells_the_loss(databases: Databases) -> None:
+    made = started(databases, 2)
+    first, second = made.databases
+    second.sql("STOP SLAVE", "SET GLOBAL replicate_ignore_table = 'app.t'", "START SLAVE")
+    write(first, range(1, 6))
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    made.tend(1)
+    made.demote(0)
+    with pytest.raises(Refused, match="it leaves rows out"):
+        made.promote(1)
+    assert made.promote(1, accepted_by="anna").lost == "the rows that its filter has left out, which db:0 has"
