@@ -99,7 +99,6 @@ _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
 _EMPTY_S = 60.0  # for which a disk is believed to be empty: somebody may restore a backup onto it
 _HOUR_S = 3600.0
-_NO_DATA = "its disk is empty, and no instance can give it a copy of the data yet"
 _COMES_UP = (PodState.STARTING, PodState.UNREADY)  # the latter as soon as a container has begun that prepares
 
 _SET_PARAMETERS = (
@@ -215,7 +214,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, object, float, float]] = {}  # instance: pod, run, and as `_prepared`
-        self._empty: dict[str, _Known] = {}  # instance: its disk, which was found empty
+        self._in_vain: dict[str, _Known] = {}  # instance: as `_copying`, of a pod that has found no donor
         self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
         self._ledger: dict[str, tuple[str, _Known]] = {}  # instance: the entry that was asked for last
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
@@ -307,8 +306,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
         )
-        hosts = (f"[{peer.pod_ip}]" if ":" in peer.pod_ip else peer.pod_ip for peer in _donors(ctx, record))
-        donors = [f"{host}:{server.copy_port}" for host in hosts]
+        donors = [_donor_at(ctx, peer.pod_ip) for peer in _donors(ctx, record)]
         if record.master is not None and not donors and not (record.anew and record.master == number):
             donors = [NOBODY]  # an empty disk must not become an empty database beside one that has data
         return with_instance(
@@ -335,15 +333,14 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)
             return f"another instance was promoted while {ctx.instance} was started: its pod is made anew"
-        if not _has_no_donor(pod):
+        if self._is_without_donor(ctx, pod):
+            in_vain = self._copying(ctx, pod)
             with self._guard:
-                self._empty.pop(ctx.instance, None)  # it gets its copy, and may soon be the only one
-        elif _was_found_empty(pod):
-            disk = self._own_disk(ctx)
-            with self._guard:
-                self._empty[ctx.instance] = _Known(disk, ctx.clock() + _EMPTY_S)
+                self._in_vain[ctx.instance] = _Known(in_vain, ctx.clock() + _EMPTY_S)
             delete_gracefully(access(ctx).kube, pod)  # another node would not help it, and it learns of no donor
-            return f"pod {name_of(pod)} has to go first: {_NO_DATA}"
+            return f"pod {name_of(pod)} has to go first: {_why_no_data(pod)}"
+        with self._guard:
+            self._in_vain.pop(ctx.instance, None)  # it may get its copy, and soon have the only one
         if judged.state in _COMES_UP and _is_prepared(pod):
             began, _ = self._prepared(ctx, pod)
             # The monitor looks after it from then on: while a start goes on, nothing else is decided, no fence either.
@@ -354,10 +351,24 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     def _missing(self, ctx: ActionContext, pod: Obj) -> str:
         """Also: data."""
         with self._guard:
-            empty = self._empty.get(ctx.instance)
-        if empty and empty.until > ctx.clock() and _has_no_donor(pod) and empty.value == self._own_disk(ctx):
-            return _NO_DATA
+            tried = self._in_vain.get(ctx.instance)
+        if tried and tried.until > ctx.clock() and tried.value == self._copying(ctx, pod):
+            return _why_no_data(pod)
         return super()._missing(ctx, pod)
+
+    def _copying(self, ctx: ActionContext, pod: Obj) -> str:
+        """From whom a pod would copy, and to which disk. Raises KubeError."""
+        return f"{_donors_of(pod)} to {self._own_disk(ctx)}"
+
+    def _is_without_donor(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Whether the pod has not got its data, and none of those runs whom it was told to ask."""
+        code, donors = _preparation_exit(pod), _donors_of(pod)
+        if donors == NOBODY:
+            return code == EMPTY
+        if not code or not donors:
+            return False
+        running = (each for peer in ctx.peers for each in self._running(ctx, peer.number))
+        return {_donor_at(ctx, address_of(each)) for each in running}.isdisjoint(donors.split())
 
     def _prepared(self, ctx: ActionContext, pod: Obj) -> tuple[float, float]:
         """When the pod's data were seen to be prepared, first and last; both are now where that has just begun."""
@@ -829,15 +840,25 @@ def _donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
     return sorted(able, key=lambda peer: peer.number == record.master)
 
 
-def _has_no_donor(pod: Obj) -> bool:
-    return annotations_of(pod).get(ANNOTATION_DONORS) == NOBODY
+def _donor_at(ctx: ActionContext, address: str) -> str:
+    return f"[{address}]:{_copy_port(ctx)}" if ":" in address else f"{address}:{_copy_port(ctx)}"
 
 
-def _was_found_empty(pod: Obj) -> bool:
-    """Whether the container that prepares the data has ended for want of any."""
+def _donors_of(pod: Obj) -> str:
+    return annotations_of(pod).get(ANNOTATION_DONORS, "")
+
+
+def _why_no_data(pod: Obj) -> str:
+    if _donors_of(pod) == NOBODY:
+        return "its disk is empty, and no instance can give it a copy of the data yet"
+    return "who was to give it a copy of the data runs no more"
+
+
+def _preparation_exit(pod: Obj) -> int:
+    """With which exit code the container that prepares the data has ended last; 0 also where it has not."""
     found = (pod.get("status") or {}).get("initContainerStatuses") or []
     states = (each.get(key) or {} for each in found if each["name"] == PREPARE for key in ("state", "lastState"))
-    return next((state["terminated"].get("exitCode") == EMPTY for state in states if "terminated" in state), False)
+    return next((state["terminated"].get("exitCode", 0) for state in states if "terminated" in state), 0)
 
 
 def _is_prepared(pod: Obj) -> bool:

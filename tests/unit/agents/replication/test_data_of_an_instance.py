@@ -291,6 +291,25 @@ def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.Monke
     assert not agent._missing(ctx, pod)
 
 
+@pytest.mark.parametrize(("runs_at", "waits"), [("10.0.0.1", False), ("10.0.0.9", True)])
+def test_a_start_whose_donor_was_lost_waits_for_another(
+    monkeypatch: pytest.MonkeyPatch, runs_at: str, waits: bool
+) -> None:
+    """It failed, and the instance was banned from a node that had nothing to do with it."""
+    agent, pod, ended = ReplicatedMariaDbAgent(), starting(prepares=False), []
+    monkeypatch.setattr(agent, "_own_disk", lambda _ctx: "a")
+    monkeypatch.setattr(agent, "_rival", lambda *_, **_more: None)
+    master = {"metadata": {}, "status": {"podIP": runs_at}}
+    kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [master])
+    ctx = replace(context(Record(master=0), MASTER), kube=kube, cache=kube)  # type: ignore[arg-type]
+    pod["metadata"]["annotations"] = {ANNOTATION_DONORS: "10.0.0.1:4444"}
+    pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = EMPTY
+    agent._progress(ctx, pod, judge_pod(pod))
+    assert (ended, "runs no more" in agent._missing(ctx, pod)) == ((["u"], True) if waits else ([], False))
+    pod["metadata"]["annotations"][ANNOTATION_DONORS] = "10.0.0.9:4444"
+    assert not agent._missing(ctx, pod)
+
+
 def test_a_statefulset_that_deletes_its_claims_is_refused_also_when_it_is_scaled_to_0() -> None:
     spec = {"replicas": 0, "template": TEMPLATE, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
     kube = SimpleNamespace(get=lambda _path: {"metadata": {"name": "db"}, "spec": spec})
