@@ -42,6 +42,7 @@ REPLICA_S = 10.0
 """Seconds for which a replica that does not follow is no finding: it has just been started, or its master has."""
 WRITES_S = 5.0
 """Seconds for which writes may wait for a replica: after that the master goes on alone, unless it may not."""
+_SERVICE = "hamgr:service"
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,7 +301,7 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     gone = [leaf for leaf in primitives(top) if leaf in down or _is_leaving(leaf, insight)]
     root = next((leaf for leaf in gone if not _depends(leaf, gone, insight.accounts)), down[0])
     what = _named(top, down)
-    asked = _asked_for(top, root, insight.accounts.get(root.id))
+    asked = _asked_for(top, root, insight.accounts.get(root.id)) or _serves_disabled(down, doc, insight)
     if asked:
         return Finding("resource-disabled", f"{what} is stopped: {asked}", resource=top.id)
     missing = insight.waiting.get(root.id)
@@ -343,6 +344,23 @@ def _asked_for(top: ResourceStatus, leaf: ResourceStatus, account: Account | Non
     return ""
 
 
+def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> str:
+    """Where only Services are down: which disabled resource they go with; empty: none. Anything else that is down for
+    want of a disabled resource may have been overlooked, and is critical."""
+    if any(leaf.agent != _SERVICE for leaf in down):
+        return ""
+    needed = {name for leaf in down if leaf.id in insight.accounts for name in _needed_by(insight.accounts[leaf.id])}
+    off = (base_of(part.id) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)
+    return next((f"it goes with {name}, which is disabled" for name in off if name in needed), "")
+
+
+def _needed_by(account: Account) -> set[str]:
+    """The names of what keeps it from running, by an order or a colocation, among other words."""
+    first = {word for line in account.changes if line.blocked for word in line.reason.split()}
+    steps = (step for candidate in account.candidates for step in _against(candidate) if step.code == "with-primary")
+    return {base_of(name) for name in (*first, *(str(step.data.get("primary", "")) for step in steps))}
+
+
 def _circumstance(account: Account | None, code: str) -> Reason | None:
     return next((reason for reason in (account.circumstances if account else ()) if reason.code == code), None)
 
@@ -352,14 +370,7 @@ def _depends(leaf: ResourceStatus, down: list[ResourceStatus], accounts: Mapping
     account = accounts.get(leaf.id)
     if account is None or leaf.disabled:
         return False
-    others = {base_of(other.id) for other in down if other is not leaf}
-    waits = any(set(line.reason.split()) & others for line in account.changes if line.blocked)
-    follows = any(
-        step.code == "with-primary" and base_of(str(step.data.get("primary", ""))) in others
-        for candidate in account.candidates
-        for step in _against(candidate)
-    )
-    return waits or follows
+    return bool(_needed_by(account) & {base_of(other.id) for other in down if other is not leaf})
 
 
 # What keeps a resource as a whole from running, the weightiest first, and what ends that.
@@ -502,7 +513,8 @@ def nowhere(
 ) -> str:
     """Node by node, what keeps a resource from running, and what to do about it; `without` is not told of."""
     found = {ban.constraint: ban for ban in bans}
-    said, advice = [], {}
+    said: dict[str, list[str]] = {}
+    advice = {}
     errors = {entry.node: entry for entry in failed if entry.resource == resource.partition(":")[0]}
     for candidate in account.candidates:
         if candidate.node == without:
@@ -512,11 +524,13 @@ def nowhere(
         because = (
             f" ({error.task}: {error.reason})" if error is not None and error.reason and not candidate.unfit else ""
         )
-        said.append(f"{candidate.node}: {' and '.join(dict.fromkeys(barriers)) or 'nothing against it'}{because}")
+        why = " and ".join(dict.fromkeys(barriers)) or "nothing against it"
+        said.setdefault(f"{why}{because}", []).append(candidate.node)
         advice.update(dict.fromkeys(_advice(resource, candidate, found)))
     if not said:
         return "there is no other node" if without else "the cluster file has no node for it"
-    return "; ".join(said) + (f" ({', '.join(advice)})" if advice else "")
+    told = "; ".join(f"{', '.join(sorted(nodes))}: {why}" for why, nodes in said.items())
+    return told + (f" ({', '.join(advice)})" if advice else "")
 
 
 def _against(candidate: Candidate) -> list[Reason]:

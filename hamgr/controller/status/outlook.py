@@ -82,13 +82,15 @@ def _alone_on(work: WorkingSet, node: str) -> list[str]:
 
 
 def _goes_on(work: WorkingSet, name: str) -> bool:
-    """Whether a primitive will run somewhere, or, where it is a clone's, another one will be promoted."""
+    """Whether a primitive will run somewhere, or, where it is a clone's, another one will be promoted. An instance with
+    data of its own gets its promotion score where it is started."""
     leaf = work.by_id.get(name)
     if leaf is None:
         return False
-    if leaf.top().is_clone():
-        return any(other.next_role == PROMOTED for other in leaf.top().leaves())
-    return leaf.assigned_to is not None
+    top = leaf.top()
+    if top.is_clone() and any(other.next_role == PROMOTED for other in top.leaves()):
+        return True
+    return leaf.assigned_to is not None and (not top.is_clone() or top.settings.unique)
 
 
 class Outlook:

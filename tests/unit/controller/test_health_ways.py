@@ -269,21 +269,21 @@ WAYS = {
     ),
     "all in standby": Way(
         lambda: overridden(all_nodes("standby")),
-        ("db is down and should run", "n1: it is in standby", "n3: it is in standby", "`hamgr unstandby n1`"),
+        ("db is down and should run", "n1, n2, n3: it is in standby", "`hamgr unstandby n1`"),
     ),
     "all in maintenance": Way(
         lambda: left_alone_while_down(all_nodes("maintenance")),
         ("db is down and should run", "it is in maintenance", "`hamgr maintenance off n2`"),
     ),
-    "banned everywhere": Way(lambda: overridden(banned), ("n1: it was moved or banned from there", "`hamgr clear db`")),
-    "its disk is of another zone": Way(lambda: barred("n1", "n2", "n3"), (f"n1: {ZONE_A}; n2: ", f"n3: {ZONE_A}")),
+    "banned everywhere": Way(lambda: overridden(banned), ("n3: it was moved or banned from there", "`hamgr clear db`")),
+    "its disk is of another zone": Way(lambda: barred("n1", "n2", "n3"), (f"n1, n2, n3: {ZONE_A}",)),
     "starts fail everywhere": Way(
-        lambda: starts_fail(1), ("n1: it has failed there as often as migration-threshold allows", "`hamgr cleanup db`")
+        lambda: starts_fail(1), ("n3: it has failed there as often as migration-threshold allows", "`hamgr cleanup db`")
     ),
     "fatal error": Way(lambda: starts_fail(6), ("an error that would be the same everywhere", "`hamgr cleanup db`")),
     "hard errors": Way(lambda: starts_fail(5), ("its agent cannot run it there", "`hamgr cleanup db`")),
     "ticket": Way(lambda: applied(TICKET), ("ticket site is not granted",)),
-    "no node online": Way(all_gone, ("n1: it is offline", "bring n3 back")),
+    "no node online": Way(all_gone, ("n1, n2, n3: it is offline", "bring n3 back")),
     "what it is ordered behind is down": Way(
         lambda: applied(BEHIND), ("first, on which it depends, cannot be started",)
     ),
@@ -462,7 +462,7 @@ def standby_elsewhere(before: Overrides) -> Overrides:
 
 
 STRANDED = {
-    "banned": (ban_elsewhere, "n1: it was moved or banned from there", "`hamgr clear db`"),
+    "banned": (ban_elsewhere, "n1, n3: it was moved or banned from there", "`hamgr clear db`"),
     "standby": (standby_elsewhere, "n3: it is in standby", "`hamgr unstandby n3`"),
 }
 
@@ -477,7 +477,7 @@ def test_what_runs_and_could_not_fail_over_is_a_warning(
     world.settle()
     (finding,) = Desk(world).look_ahead().findings
     assert (finding.code, finding.severity, finding.resource, finding.node) == ("no-failover", WARNING, "db", "n2")
-    assert finding.text.startswith("db could not fail over: without n2 it would run nowhere; n1: ")
+    assert finding.text.startswith("db could not fail over: without n2 it would run nowhere; n1, n3: ")
     assert why in finding.text
     assert advice in finding.text
 
@@ -490,7 +490,7 @@ def test_a_group_that_could_not_fail_over_is_one_warning_that_tells_of_the_membe
     world.settle()
     (finding,) = Desk(world).look_ahead().findings
     assert finding.resource == "all"
-    assert finding.text.startswith("all (db, clients) could not fail over: without n2 it would run nowhere; n1: ")
+    assert finding.text.startswith("all (db, clients) could not fail over: without n2 it would run nowhere; n1, ")
     assert finding.text.endswith("(`hamgr clear db`)")
 
 
@@ -517,6 +517,17 @@ def test_the_status_lags_until_it_tells_all_of_an_order_and_that_needs_no_furthe
     assert "`hamgr unstandby n1`" in finding["text"]
 
 
+@pytest.mark.parametrize("constraint", ["colocation: {resource: web, with: db}", "order: {first: db, then: web}"])
+def test_the_service_of_a_disabled_resource_is_stopped_as_asked_and_not_critical(constraint: str) -> None:
+    """To disable a set for some planned work paged somebody."""
+    text = with_more(
+        f"  - {{id: web, agent: service, params: {{service: web, resource: db}}}}\nconstraints:\n  - {constraint}\n"
+    )
+    _, found = Desk(overridden(lambda o: o.resource_meta("db", "target-role", "Stopped"), text)).look().findings
+    assert (found.severity, found.text) == (WARNING, "web is stopped: it goes with db, which is disabled")
+    assert [finding.severity for finding in Desk(overridden(banned, text)).look().findings] == [CRITICAL] * 2
+
+
 def test_cordoned_nodes_take_over_where_no_other_is_left_so_they_are_no_reason_for_that_warning() -> None:
     world = running()
     world.cluster_state.set_rules(tuple(NodeRule("cordoned", "db", node, "it is cordoned") for node in ("n1", "n3")))
@@ -530,7 +541,7 @@ def test_why_a_node_is_not_taken_is_told_of_bars_and_of_a_failover_that_would_fi
     assert {(ban.resource, ban.node, ban.why) for ban in document.bans} == {("db", "n1", ZONE_A), ("db", "n3", ZONE_A)}
     (finding,) = document.findings
     assert finding.code == "no-failover"
-    assert f"without n2 it would run nowhere; n1: {ZONE_A}; n3: {ZONE_A}" in finding.text
+    assert f"without n2 it would run nowhere; n1, n3: {ZONE_A}" in finding.text
 
 
 def test_a_node_barred_by_failures_is_a_warning_while_another_is_left() -> None:

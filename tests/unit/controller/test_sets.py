@@ -6,10 +6,11 @@ import dataclasses
 import json
 from collections.abc import Callable
 from concurrent.futures import Future
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.leader_world import ModelExecutor, World
+from fixtures.leader_world import ModelExecutor, World, published_by, reporter_of
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.record import SetRecord
@@ -658,6 +659,24 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     assert "must follow again before the next instance is restarted" in doing(world.parts.transitions, [])
     tell("10")
     assert doing(world.parts.transitions, []) == ""
+
+
+def test_a_set_with_one_node_left_could_not_fail_over() -> None:
+    """Master and replica on the same machine were CLUSTER OK."""
+    world = SetWorld(text=TEXT)
+    reporter = reporter_of(world, SimpleNamespace(token=None, node="n1", fenced_txn=lambda **_: 1))
+
+    def found_without(node: str) -> list[str]:
+        world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", node))
+        world.transitions.reschedule("an operator has asked for it")
+        world.settle()
+        for _ in range(4):
+            reporter.publish(news=True)
+        return [finding.text for finding in published_by(reporter).findings]
+
+    assert found_without("n1") == []
+    why = "n1, n3: it was moved or banned from there (`hamgr clear set`)"
+    assert found_without("n3") == [f"set (disk, db) could not fail over: without n2 it would run nowhere; {why}"]
 
 
 def test_who_waits_for_an_order_does_while_the_promotion_that_it_has_asked_for_is_refused() -> None:
