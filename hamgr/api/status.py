@@ -77,6 +77,13 @@ class ResourceStatus:
     parking: tuple[str, ...] = ()  # nodes where one waits that could not yet
     children: tuple[ResourceStatus, ...] = ()  # a group's members, a clone's instances
 
+    def leaves(self) -> Iterator[ResourceStatus]:
+        """The primitives that it is, or that are in it."""
+        if not self.children:
+            yield self
+        for child in self.children:
+            yield from child.leaves()
+
 
 @dataclass(frozen=True, slots=True)
 class FailedAction:
@@ -257,13 +264,8 @@ class StatusDoc:
 
     def leaves(self) -> Iterator[ResourceStatus]:
         """All primitives, in whatever group or clone they are."""
-        left = [*reversed(self.resources)]
-        while left:
-            resource = left.pop()
-            if resource.children:
-                left += reversed(resource.children)
-            else:
-                yield resource
+        for resource in self.resources:
+            yield from resource.leaves()
 
     def with_findings(self, findings: Iterable[Finding]) -> StatusDoc:
         """The document with these findings in place of its own."""

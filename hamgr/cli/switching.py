@@ -11,7 +11,7 @@ import click
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switched, Switchover
-from hamgr.api.status import ResourceStatus, StatusDoc
+from hamgr.api.status import StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
@@ -136,12 +136,8 @@ def _refused(store: Store, order: Switched, since: float) -> str:
     if told := next((event.text for event in ours if event.code == "refused"), ""):
         return told
     doc = _status(store)
-    clones = {top.id for top in doc.resources if order.instance in _ids(top)}
+    clones = {top.id for top in doc.resources for leaf in top.leaves() if leaf.id == order.instance}
     return next((f.text for f in doc.findings if f.code == "resource-unpromoted" and f.resource in clones), "")
-
-
-def _ids(resource: ResourceStatus) -> set[str]:
-    return {resource.id}.union(*map(_ids, resource.children))
 
 
 def _outage_s(store: Store, since: float) -> float | None:

@@ -120,11 +120,14 @@ def _hear_all(group: Group, guessed: int, own: Seen) -> None:
         raise Refused(f"{told}. {IF_LOST}")
     has = highest((own.written, own.has()))
     for number, seen in found.items():
-        if number == guessed or not isinstance(seen, Seen):
-            continue
-        if seen.state.beyond(own.state) if seen.replication is None else not has.covers(seen.has()):
+        if number != guessed and isinstance(seen, Seen) and _has_more(seen, own, has):
             told = f"{group.name(number)} has transactions that it lacks"
             raise Refused(f"{group.names[group.me]} is not promoted: {told}, and {LOST}", number)
+
+
+def _has_more(other: Seen, own: Seen, has: Position) -> bool:
+    """Whether another instance has what this one lacks. Of one that follows nobody the numbers do not tell."""
+    return bool(other.state.beyond(own.state)) if other.replication is None else not has.covers(other.has())
 
 
 def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
@@ -161,7 +164,6 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
 
     What a replica has, its master has had on its disk before. A replica follows somebody, unless it was promoted since.
     """
-    has = highest((own.written, own.applied))
     told = f"{group.names[group.me]} does not go on as the master, since {_OLDER}"
     known = [n for n in group.others() if n not in group.lost and n not in record.replaced and n not in record.unheard]
     found = {n: seen for n, seen in each_at_once(group.look_at, known).items() if isinstance(seen, Seen)}
@@ -169,8 +171,7 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
     for number, seen in found.items():
         if not seen.read_only:
             raise Refused(f"{told}: {group.name(number)} takes writes", number)
-        more = seen.state.beyond(own.state) if number in followed else not has.covers(seen.has())
-        if number in record.armed and more:
+        if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
     if record.is_outdated(master_follows=own.replication is not None):
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
@@ -208,7 +209,7 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
             told = f"{name} and {old} each have transactions that the other never had"
             raise Refused(f"{told}: {CHOOSE}", master)
         return _by_order(group, session, record, until, accepted_by)
-    filtered = own.why_no_copy(had_filter=True) if _may_lack_rows(own, record, group.me) else ""
+    filtered = own.why_no_copy(had_filter=True) if own.filters() or group.me in record.incomplete else ""
     if filtered and not accepted_by:
         raise Refused(f"{name} is not promoted: {filtered}", master)
     if record.is_outdated(master_follows=seen.replication is not None):
@@ -244,11 +245,6 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if apart:
         return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
-
-
-def _may_lack_rows(seen: Seen, record: SetRecord, number: int) -> bool:
-    """Whether it has a filter, or has had one: its GTIDs do not tell."""
-    return number in record.incomplete or (seen.replication is not None and bool(seen.replication.filters))
 
 
 def _by_order(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
@@ -308,15 +304,26 @@ def _refuse_beside(group: Group, session: Session, number: int) -> None:
         raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
 
 
-def _apply_received(session: Session, until: float) -> Unapplied | None:
-    """Have it receive no more and apply what it has, also from before a restart; None: that is done."""
+def _receive_no_more(session: Session, wait_s: float, *, sure: bool) -> tuple[Seen, Unapplied | None]:
+    """And have it apply what it has, also from before a restart. What is seen of it then, and what of that is not
+    applied. sure: as in `rescue`. Raises NotYet."""
     stop_receiving(session, master_lost=True)
+    unapplied = None
     try:
-        rescue(session, left(until), sure=False)
+        rescue(session, wait_s, sure=sure)
     except Unapplied as error:
-        return error
-    if look(session).applies_and_waits():
+        unapplied = error
+    seen = look(session)
+    if seen.applies_and_waits():
         apply_without_waiting(session)
+    return seen, unapplied
+
+
+def _apply_received(session: Session, until: float) -> Unapplied | None:
+    """Have it receive no more, and wait until it has applied all; None: that is done."""
+    _, unapplied = _receive_no_more(session, left(until), sure=False)
+    if unapplied is not None:
+        return unapplied
     while (now := replication(session)) is not None and not applied(session, now.received, min(left(until), _SLICE_S)):
         if not now.sql:
             return Unapplied(now.trouble or "its applying thread is stopped", now.received)
@@ -358,7 +365,7 @@ def _succeed(
         heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error), apart=True)
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
-    former = {_FORMER: "the former master (its claim has another disk now)"}
+    former = {_FORMER: _former_master(group.record())} if record.master == _FORMER else {}
     judged = judge(record, group.me, heard, missing | former, accepted_by)
     if not isinstance(judged, Promote):
         raise Refused(judged.reason, judged.better, has_more=judged.has_more)
@@ -372,10 +379,15 @@ def _succeed(
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
     own = look(session)
-    keeps = highest((own.written, own.applied))
-    behind = {*missing, *(n for n, each in heard.items() if not keeps.covers(each.has))}
+    behind = {*missing, *(n for n, each in heard.items() if not own.kept().covers(each.has))}
     _become_master(group, session, own, behind, by_order=bool(accepted_by))
     return Promoted(judged.reason, judged.lost)
+
+
+def _former_master(record: SetRecord) -> str:
+    """What to call a master whose claim has another disk, so that the old one's PersistentVolume can be found."""
+    _, _, handle = record.disks.get(record.master or 0, "").rpartition("^")
+    return f"the former master (volumeHandle {handle}; its claim has another disk now)"
 
 
 def _require_gone(group: Group, record: SetRecord) -> None:
@@ -431,15 +443,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
 
     Whatever became of the old master: it gets no acknowledgement from here any more, also one that was only frozen.
     """
-    stop_receiving(session, master_lost=True)
-    unapplied = None
-    try:
-        rescue(session, wait_s, sure=number in record.armed)
-    except Unapplied as error:  # others may have all of that, and be promoted
-        unapplied = error
-    seen = look(session)
-    if seen.applies_and_waits():
-        apply_without_waiting(session)
+    seen, unapplied = _receive_no_more(session, wait_s, sure=number in record.armed)
     is_blank = seen.replication is None and not (record.is_guess and seen.has())  # a guess arms the real master too
     if number in record.armed and (is_blank or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
@@ -453,7 +457,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):
         return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
     is_errant = not seen.has().covers(seen.written)
-    if unapplied is not None:
+    if unapplied is not None:  # others may have all of that, and be promoted
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied)
     stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
     return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant, stuck_at)

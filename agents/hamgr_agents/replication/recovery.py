@@ -105,15 +105,15 @@ def judge(
 def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]) -> int | None:
     """Where an operator has chosen ``me``, which has applied all: the furthest of those that have all its transactions
     and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that."""
-    has = highest((own.written, own.applied))
+    has = own.kept()
     given_up = set() if me in record.unrelated else {*record.replaced, *record.unheard}
 
     def has_more(seen: Seen) -> bool:
-        return not has.covers(_kept(seen)) and not own.state.beyond(seen.state)
+        return not has.covers(_of_the_set(seen)) and not own.state.beyond(seen.state)
 
     related = {n: seen for n, seen in others.items() if _are_related(record, me, own, n, seen)}
     found = [n for n, seen in related.items() if n not in given_up and has_more(seen)]
-    return max(found, key=lambda number: has.lacks(_kept(others[number])), default=None)
+    return max(found, key=lambda number: has.lacks(_of_the_set(others[number])), default=None)
 
 
 def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen], in_doubt: Set[int]) -> list[int]:
@@ -123,7 +123,7 @@ def left_behind(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen
     return sorted(apart | in_doubt)
 
 
-def _kept(seen: Seen) -> Position:
+def _of_the_set(seen: Seen) -> Position:
     """What it would have of the set's transactions as the master."""
     return seen.has() if seen.replication is None else seen.applied
 

@@ -361,7 +361,7 @@ def _note_disk(group: Group, record: SetRecord, seen: Seen) -> None:
 def _is_incomplete(group: Group, record: SetRecord, seen: Seen) -> bool:
     """Whether its data were ever seen with a filter. That goes on record: a restart takes the filter off, and brings no
     row back."""
-    filters = seen.replication is not None and bool(seen.replication.filters)
+    filters = bool(seen.filters())
     if not filters and group.me not in record.incomplete:
         return False
     disk, seed = group.disk(group.me), group.seed(group.me)

@@ -55,9 +55,15 @@ class Seen:
     def has(self) -> Position:
         """Everything that is applied here, or received and waiting for that. Of one that follows, what it has written
         itself is no part of it: by their numbers such transactions look like those that it lacks."""
-        if self.replication is None:
-            return highest((self.written, self.applied))
-        return highest((self.applied, self.replication.received))
+        return self.kept() if self.replication is None else highest((self.applied, self.replication.received))
+
+    def kept(self) -> Position:
+        """What it would have if it were promoted this moment: what it has applied, or written itself."""
+        return highest((self.written, self.applied))
+
+    def filters(self) -> tuple[str, ...]:
+        """As `Replication.filters`."""
+        return () if self.replication is None else self.replication.filters
 
     def behind_s(self) -> float:
         """How far it is behind with applying; 0 where it follows nobody, or cannot tell."""
@@ -75,8 +81,8 @@ class Seen:
 
     def why_no_copy(self, *, had_filter: bool) -> str:
         """What one that follows has written itself, or leaves out, for people; empty: nothing."""
-        if self.replication is not None and self.replication.filters:
-            return f"it leaves rows out, by {' and '.join(self.replication.filters)}; `hamgr reseed` repairs it"
+        if filters := self.filters():
+            return f"it leaves rows out, by {' and '.join(filters)}; `hamgr reseed` repairs it"
         if had_filter:
             return "it has had a filter, and may lack rows; `hamgr reseed` repairs it"
         return (

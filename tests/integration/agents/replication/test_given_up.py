@@ -61,6 +61,8 @@ def test_a_replica_stays_out_when_its_master_has_used_all_of_its_gtids_anew(data
 
 def test_an_order_that_was_cut_short_leaves_its_mark(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
     made = on_a_snapshot(databases)
+    with pytest.raises(Refused, match="volumeHandle disk-0; its claim has another disk now"):
+        made.promote(0)
     monkeypatch.setattr(promotion, "write_mark", Mock(side_effect=ConnectionError))
     with pytest.raises(ConnectionError):
         made.promote(0, accepted_by="anna")
