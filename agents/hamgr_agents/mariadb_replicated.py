@@ -367,7 +367,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return code == EMPTY
         if not code or not donors:
             return False
-        running = (each for peer in ctx.peers for each in self._running(ctx, peer.number))
+        running = (each for peer in ctx.peers if not peer.lost for each in self._running(ctx, peer.number))
         return {_donor_at(ctx, address_of(each)) for each in running}.isdisjoint(donors.split())
 
     def _prepared(self, ctx: ActionContext, pod: Obj) -> tuple[float, float]:

@@ -71,10 +71,28 @@ class Writers:
 
     def past_marks(self, other: Writers) -> Writers:
         """What is here in place of a mark of ``other``, and after it: that is of a history which was given up."""
-        found = Writers()
+        until = self._until_marks(other)
+        return Writers({who: sequence for who, sequence in self.last.items() if sequence > until.get(who[0], sequence)})
+
+    def has_parted(self, other: Writers) -> bool:
+        """Whether marks show the two to be of different histories."""
+        return bool(self.past_marks(other) or other.past_marks(self))
+
+    def lacks_marks(self, other: Writers) -> bool:
+        """Whether ``other`` has a mark that is not here."""
+        return bool(self._until_marks(other))
+
+    def before_marks(self, lacking: Writers) -> Writers:
+        """At most what was here before the first mark that the other one lacks: later numbers may be used anew."""
+        until = lacking._until_marks(self)
+        return Writers({who: min(sequence, until.get(who[0], sequence)) for who, sequence in self.last.items()})
+
+    def _until_marks(self, other: Writers) -> dict[int, int]:
+        """By domain, the last sequence number before the first mark of ``other`` that is not here."""
+        found: dict[int, int] = {}
         for (domain, server), at in other.last.items():
             if is_mark(server) and not self.has_of(server):
-                found = found.joined(Writers({who: n for who, n in self.last.items() if who[0] == domain and n >= at}))
+                found[domain] = min(at - 1, found.get(domain, at))
         return found
 
     def has_of(self, server: int) -> bool:

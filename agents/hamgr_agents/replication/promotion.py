@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
-from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
+from hamgr_agents.replication.gtid import Position, highest, new_mark
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
-from hamgr_agents.replication.recovery import CHOOSE, IF_LOST, Heard, Promote, judge, left_behind, surpassing
+from hamgr_agents.replication.recovery import CHOOSE, IF_LOST, Heard, Promote, Refuse, judge, left_behind, surpassing
 from hamgr_agents.replication.settings import ACCOUNTS, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -20,6 +20,7 @@ from hamgr_agents.replication.steps import (
     applied,
     apply_without_waiting,
     begin_history,
+    check_mark,
     close_for_writes,
     disabled_events,
     open_for_writes,
@@ -76,6 +77,8 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
+            if accepted_by:
+                check_mark(session)
             if record.master is None and not accepted_by:
                 if why := why_unfit(session):
                     raise Refused(f"no set begins: {why}")
@@ -151,11 +154,10 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
 
 
 def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
-    """Have the master on record take writes, the marks first: who has any of those writes has the marks too."""
-    if record.marks_missing(Writers()):
-        for mark in record.marks_missing(look(session).state):
-            stop_following(session)
-            write_mark(session, mark)
+    """Have the master on record take writes, the mark first: who has any of those writes has the mark too."""
+    if record.mark and record.lacks_mark(look(session).state):
+        stop_following(session)
+        write_mark(session, record.mark)
     open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
 
 
@@ -204,7 +206,7 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     in_s = _ALONE_S if handover is None else handover.until - time.time()
     until = min(until, time.monotonic() + in_s)
     has_all, own = False, look(session)
-    if group.me in record.unrelated or _have_parted(own, seen) or own.state.past_marks(seen.state):
+    if group.me in record.unrelated or _have_parted(own, seen) or own.state.has_parted(seen.state):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
             raise Refused(f"{told}: {CHOOSE}", master)
@@ -232,7 +234,7 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
         )
     own = look(session)
     # One that follows nobody was promoted since, whatever the record says: what it has written is the set's.
-    apart = own.replication is not None and own.state.beyond(seen.state)
+    apart = own.replication is not None and (own.state.beyond(seen.state) or own.state.past_marks(seen.state))
     errant = f"has transactions that {old} never had, up to {apart}"
     if apart and not accepted_by:
         raise Refused(f"{name} {errant}: {old} goes on", master)
@@ -379,6 +381,10 @@ def _succeed(
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
             raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
     own = look(session)
+    if not accepted_by:  # what it has applied only now may be of a history that was given up
+        heard[group.me] = _as_heard(group, record, group.me, own)
+        if isinstance(judged := judge(record, group.me, heard, missing | former), Refuse):
+            raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     behind = {*missing, *(n for n, each in heard.items() if not own.kept().covers(each.has))}
     _become_master(group, session, own, behind, by_order=bool(accepted_by))
     return Promoted(judged.reason, judged.lost)
@@ -418,7 +424,7 @@ def _become_master(
     def promoted(now: SetRecord) -> SetRecord:
         if group.me in now.unrelated:
             now = now.gone_back_to(group.me, group.copies())
-        mark = new_mark() if by_order or now.marks_missing(seen.state) else 0  # the last one has not got here
+        mark = new_mark() if by_order or now.lacks_mark(seen.state) else 0  # the last one has not got here
         return now.promoted(group.me, alone, at, disk, unheard, seen.state, mark)
 
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
@@ -447,20 +453,25 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     is_blank = seen.replication is None and not (record.is_guess and seen.has())  # a guess arms the real master too
     if number in record.armed and (is_blank or not group.has_its_disk(record, number)):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
+    return _as_heard(group, record, number, seen, unapplied)
+
+
+def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplied: Unapplied | None = None) -> Heard:
+    """What counts of all that an instance has."""
     if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
         return Heard(group.names[number], Position(), _UNRELATED, apart=True)
     if apart := record.astray(number, seen.state):
         told = f"it has transactions that the set went on without, up to {apart}"
         # Where its master has used their GTIDs anew, it may have followed on from there, and acknowledged.
         counts = number in record.armed and number in record.told and apart.has_of(server_id(record.told[number]))
-        return Heard(group.names[number], seen.has() if counts else Position(), told, apart=True)
+        return Heard(group.names[number], seen.has() if counts else Position(), told, apart=True, given_up=True)
     if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):
         return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
     is_errant = not seen.has().covers(seen.written)
     if unapplied is not None:  # others may have all of that, and be promoted
-        return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied)
+        return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied, seen.state)
     stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
-    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant, stuck_at)
+    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant, stuck_at, seen.state)
 
 
 def _why_not(seen: Seen, record: SetRecord, number: int) -> str:

@@ -54,6 +54,7 @@ class SetRecord:
     incomplete: Copies = field(default_factory=dict)  # who was seen to leave rows out
     unrelated: Copies = field(default_factory=dict)  # whose data have another history than the master's: both may
     # have been written under one server_id, and then their GTIDs tell so only until the master has counted further
+    mark: int = 0  # that this master's history gets before any write; 0: none
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -116,12 +117,13 @@ class SetRecord:
         missed.pop(number, None)
         told = {replica: master for replica, master in self.told.items() if replica != number}
         armed = frozenset(replica for replica, master in told.items() if master == number)
-        found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told)
+        found = SetRecord(number, term, armed, alone, replaced, missed, disks=self.disks, told=told, mark=mark)
         return self._carried_on(found, number).with_disk(number, disk)
 
     def gone_on_without(self, numbers: Iterable[int], at: str, state: Writers, mark: int) -> SetRecord:
         """The master goes on by order, though these may have more. at, state, mark: as in `promoted`."""
-        return replace(self, unheard={n: self._missed(n, state, mark, at) for n in {*self.unheard, *numbers}})
+        missed = {n: self._missed(n, state, mark, at) for n in {*self.unheard, *numbers}}
+        return replace(self, unheard=missed, mark=mark)
 
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
@@ -159,10 +161,9 @@ class SetRecord:
         found = (state.astray(server, began) for server, began in _promotions(self.unheard.get(number, "")))
         return next(filter(None, found), Writers())
 
-    def marks_missing(self, state: Writers) -> list[int]:
-        """The marks that the master's history is to have, and that are not in this state."""
-        servers = {server for missed in self.unheard.values() for server, _ in _promotions(missed)}
-        return sorted(server for server in servers if is_mark(server) and not state.has_of(server))
+    def lacks_mark(self, state: Writers) -> bool:
+        """Whether the master's history is to have a mark, and that is not in this state."""
+        return bool(self.mark) and not state.has_of(self.mark)
 
     def begun_anew(self, numbers: Collection[int]) -> SetRecord:
         """Once all disks on record are gone, and with them all that it says of data, but for who had the newest.
@@ -198,6 +199,7 @@ class SetRecord:
             "alone": self.alone,
             "replaced": {str(n): t for n, t in sorted(self.replaced.items())},
             "unheard": {str(n): t for n, t in sorted(self.unheard.items())},
+            "mark": self.mark,
             "anew": self.anew,
             "handover": (
                 None
@@ -239,6 +241,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             alone=str(value.get("alone") or ""),
             replaced={int(n): str(t) for n, t in (value.get("replaced") or {}).items()},
             unheard={int(n): str(t) for n, t in (value.get("unheard") or {}).items()},
+            mark=int(value.get("mark") or 0),
             anew=bool(value.get("anew")),
             handover=Handover(int(handover[0]), str(handover[1]), float(handover[2])) if handover else None,
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},

@@ -8,9 +8,9 @@ record does not say ``alone``, on one of the armed replicas. All of those have t
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-from hamgr_agents.replication.gtid import Position, highest
+from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
@@ -24,13 +24,15 @@ CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE
 class Heard:
     """What an instance has, applied or received. ``trouble``: why it cannot be promoted, whatever it has.
     apart: it has more than ``has`` tells, which no other instance may have. stuck_at: how far it has applied, if it
-    gets no further."""
+    gets no further. state: who wrote what it has applied. given_up: it is of a history that the set has left."""
 
     name: str
     has: Position = field(default_factory=Position)
     trouble: str = ""
     apart: bool = False
     stuck_at: Position | None = None
+    state: Writers = field(default_factory=Writers)
+    given_up: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +65,7 @@ def judge(
     accepted_by: the operator who has ordered to go on whatever is lost. Then one in trouble will do, unless another
     one in none has as much.
     """
+    heard = {number: _by_marks(record, number, heard) for number in heard}
     own = heard[me]
     better, keeps = _furthest(heard), own.has if own.stuck_at is None else own.stuck_at
     if own.trouble:
@@ -90,7 +93,9 @@ def judge(
         return Promote(f"promoted {own.name}: it has all that was acknowledged")
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
-    if lacking:
+    if own.given_up:
+        lost = f"all that the set has written without it: {own.trouble}"
+    elif lacking:
         lost = f"at least {_transactions(keeps.lacks(everything))}"
     elif awaited:
         absent = sorted({record.master or 0, *record.armed} - heard.keys())
@@ -100,6 +105,17 @@ def judge(
     else:
         lost = f"what it has not applied: {own.trouble}"
     return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+
+
+def _by_marks(record: SetRecord, number: int, heard: Mapping[int, Heard]) -> Heard:
+    """An instance as it counts where marks show an armed one to be of another history. The record need not know: it
+    may be older than the order, or than the disk. One that is armed itself may have acknowledged what it has."""
+    own, is_armed = heard[number], number in record.armed
+    for other in (heard[n] for n in sorted(record.armed & heard.keys())):
+        if own.state.has_parted(other.state) and (not is_armed or own.state.lacks_marks(other.state)):
+            told = f"it has another history than {other.name}, since an order to accept a loss"
+            return replace(own, has=own.has if is_armed else Position(), trouble=told, apart=True, given_up=True)
+    return own
 
 
 def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]) -> int | None:
@@ -130,9 +146,7 @@ def _of_the_set(seen: Seen) -> Position:
 
 def _are_related(record: SetRecord, me: int, own: Seen, other: int, seen: Seen) -> bool:
     """Whether their GTIDs can be compared: those of two histories say nothing of each other."""
-    if own.state.past_marks(seen.state) or seen.state.past_marks(own.state):
-        return False
-    return (me in record.unrelated) == (other in record.unrelated)
+    return (me in record.unrelated) == (other in record.unrelated) and not own.state.has_parted(seen.state)
 
 
 def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int, str]) -> str:

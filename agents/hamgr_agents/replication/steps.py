@@ -157,6 +157,11 @@ def begin_history(session: Session) -> None:
     session.run("FLUSH PRIVILEGES")
 
 
+def check_mark(session: Session) -> None:
+    """Raises what `write_mark` would for want of a privilege."""
+    session.run("SET STATEMENT server_id = 1 FOR DO 0")
+
+
 def write_mark(session: Session, mark: int) -> None:
     """Write a transaction that changes nothing under that `server_id`. For a server that applies nothing any more."""
     apply_without_waiting(session)

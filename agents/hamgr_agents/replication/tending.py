@@ -321,17 +321,16 @@ def tend_replica(group: Group, since: Since) -> State:
     if master.written and not (seen.written or seen.applied):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
-    given_up = record.astray(group.me, seen.state) or seen.state.past_marks(master.state)
-    apart = seen.state.beyond(master.state) or given_up
+    apart = _apart(record, group.me, seen, master)
     if apart and record.is_guess and master.read_only:  # it may be the real master
         return _beside_a_guess(group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
         _disarm(group, record, seen)
-        return _unrelated(group, record, apart or seen.state, master.state)
+        return _unrelated(group, record, apart or seen.state, master.state.before_marks(seen.state))
     if apart:
-        if given_up and not master.read_only:  # by its numbers the master would let it follow, and acknowledge
+        if seen.state.has_parted(master.state) and not master.read_only:  # by its numbers it could follow all the same
             _disarm(group, record, seen)
-        return _diverged(group, record, apart, master.state)
+        return _diverged(group, record, apart, master.state.before_marks(seen.state))
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
@@ -348,6 +347,12 @@ def tend_replica(group: Group, since: Since) -> State:
     elif not master.read_only:
         _note_disk(group, record, seen)
     return _state(group, record, seen, since, "")
+
+
+def _apart(record: SetRecord, number: int, seen: Seen, master: Seen) -> Writers:
+    """What a replica has that the master never had, though that may have used the same GTIDs."""
+    state = seen.state
+    return state.beyond(master.state) or record.astray(number, state) or state.past_marks(master.state)
 
 
 def _note_disk(group: Group, record: SetRecord, seen: Seen) -> None:
@@ -473,7 +478,7 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
             raise NotYet("it is still applying what it had received")
     if now is not None:
         session.run("STOP SLAVE")
-        if look(session).state.beyond(master.state):
+        if _apart(record, group.me, look(session), master):
             raise NotYet("it has diverged from the master")
     if now is None and (passed := master.state.up_to(everything)).beyond(seen.state):
         set_history(session, seen.state.joined(passed))  # a copy has what its donor had told before it began

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from unittest.mock import Mock
 
+import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
-from hamgr_agents.replication import promotion
+from hamgr_agents.replication import promotion, tending
 from hamgr_agents.replication.promotion import Refused
-from hamgr_agents.replication.steps import follow
+from hamgr_agents.replication.steps import applied, follow
 from hamgr_agents.replication.tending import tend_master
 
 pytestmark = needs_mariadb
@@ -23,13 +24,13 @@ def write(database: Database, numbers: range) -> None:
 
 
 def on_a_snapshot(databases: Databases, count: int = 2) -> ReplicatedSet:
-    """All are down and the master's disk is lost. It has one of last night, which lacks ten rows that db:1 has."""
+    """All are down and the master's disk is lost. It has one of last night, which lacks ten rows of theirs."""
     made = started(databases, count)
-    first, second, *_ = made.databases
+    first, *others = made.databases
     write(first, range(1, 4))
     first.take_snapshot()
     write(first, range(100, 110))
-    wait_until(lambda: 109 in second.ids())
+    wait_until(lambda: all(109 in each.ids() for each in others))
     for each in made.databases:
         each.kill()
     made.disks[0], made.gone = "made-of-a-snapshot", set(range(1, count))
@@ -92,6 +93,115 @@ def test_what_a_replica_of_the_old_history_has_acknowledged_is_not_lost(database
     made.gone = {0}
     with pytest.raises(Refused, match="db:2 lacks 3 transactions"):
         made.promote(2)
+
+
+@pytest.mark.parametrize("unknown", ["etcd restored", "scaled down"])
+def test_no_failover_goes_to_the_old_history_where_the_record_knows_nothing_of_it(
+    databases: Databases, unknown: str
+) -> None:
+    """It had the higher numbers, and was promoted in place of the replica that had all since the order."""
+    made = on_a_snapshot(databases, 3)
+    first, second, third = made.databases
+    backup = made.shared.read()
+    if unknown == "scaled down":
+        made.databases, made.gone = [first, second], {1}
+        made.shared.value = made.record.disarmed(2).to_json()
+    made.promote(0, accepted_by="anna")
+    made.copy(1, of=0)
+    made.settle()
+    if unknown == "etcd restored":
+        made.shared.value = backup
+    made.databases = [first, second, third]
+    write(first, range(200, 203))
+    bring_back(made, 2)
+    assert "kept out" in made.tend(2).told
+    wait_until(lambda: made.tend(1) and made.tend(0) and not made.record.alone)
+    first.kill()
+    made.gone = {0}
+    with pytest.raises(Refused, match="it has another history than db:1"):
+        made.promote(2)
+    made.promote(1)
+    assert 202 in second.ids()
+
+
+@pytest.mark.parametrize("by", ["its monitor", "its promotion"])
+def test_a_replica_that_lags_does_not_apply_its_way_past_the_mark(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, by: str
+) -> None:
+    """What it had applied was all the set's when it was looked at; the rest was in its relay log."""
+    made = started(databases, 2)
+    first, second = made.databases
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    first.take_snapshot()
+    with second.session() as dump:
+        dump.run("LOCK TABLES app.t READ")
+        write(first, range(100, 110))
+        second.sql("STOP SLAVE IO_THREAD")
+        first.restore()
+        first.start()
+        made.disks[0] = "made-of-a-snapshot"
+        process, second.process = second.process, None  # out of reach
+        try:
+            made.promote(0, accepted_by="anna")
+        finally:
+            second.process = process
+        write(first, range(200, 215))
+        for module in (tending, promotion):
+            monkeypatch.setattr(module, "applied", lambda *asked: dump.run("UNLOCK TABLES") or applied(*asked))
+        if by == "its monitor":
+            assert made.tend(1).told == "it has diverged from the master"
+            return
+        first.kill()
+        made.gone, made.shared.value["alone"] = {0}, ""  # as if a third one had covered for it, and were asked too
+        with pytest.raises(Refused, match="that the set went on without"):
+            made.promote(1)
+
+
+def test_an_order_that_leaves_no_instance_behind_marks_the_history_all_the_same(databases: Databases) -> None:
+    """A later snapshot of what was given up joined as a replica."""
+    made = started(databases, 2)
+    first, second = made.databases
+    second.sql("STOP SLAVE IO_THREAD")
+    wait_until(lambda: made.tend(0) and made.record.alone)
+    first.take_snapshot()
+    write(first, range(100, 110))
+    second.take_snapshot(first)
+    first.restore()
+    first.start()
+    made.disks[0] = "made-of-a-snapshot"
+    made.promote(0, accepted_by="anna")
+    write(first, range(200, 215))
+    second.restore()
+    second.start()
+    made.disks[1] = "made-of-the-later-one"
+    state = made.tend(1)
+    assert "kept out" in state.told
+    assert str(made.look(1).state.beyond(state.masters)) == "0-1-11", "the ledger has what is beyond that"
+
+
+def test_an_order_changes_nothing_where_the_mark_may_not_be_written(databases: Databases) -> None:
+    made = started(databases, 2)
+    made.databases[0].sql(
+        "CREATE USER keeper@'%' IDENTIFIED BY 'k'",
+        "GRANT ALL ON *.* TO keeper@'%'",
+        "REVOKE SUPER, BINLOG REPLAY ON *.* FROM keeper@'%'",
+    )
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    made.databases[0].kill()
+    made.account, made.gone, before = ("keeper", "k"), {0}, made.record
+    with pytest.raises(pymysql.MySQLError, match="BINLOG REPLAY"):
+        made.promote(1, accepted_by="anna")
+    assert made.record == before
+
+
+def test_an_order_back_names_no_gtid_of_the_other_history_as_where_the_loss_begins(databases: Databases) -> None:
+    made = on_a_snapshot(databases)
+    made.promote(0, accepted_by="anna")
+    write(made.databases[0], range(200, 204))
+    made.databases[0].kill()
+    made.gone = {0}
+    bring_back(made, 1)
+    assert made.promote(1, accepted_by="anna").lost.startswith("all that the set has written without it")
 
 
 @pytest.mark.parametrize("since", [4, 15])

@@ -59,7 +59,8 @@ class Walk:
         heirs = [n for n in replicas if n in able]
         choices = [(self.write, master, 7), (self.die_writing, master, 1.5)]
         if self.loses_disks:
-            choices += [(self.take_snapshot, up, 1.5), (self.restore, sorted(self.snapshots & self.made.gone), 4)]
+            choices += [(self.take_snapshot, up, 0.5), (self.restore, sorted(self.snapshots & self.made.gone), 1)]
+            choices += [(self.go_back, sorted(self.snapshots.intersection(master)), 2)]
         else:
             choices += [(self.lose_record, master, 1)]
         choices += [(self.reseed, replicas if master and self.made.record.master == self.master else [], 0.7)]
@@ -117,6 +118,16 @@ class Walk:
         self.snapshots.remove(number)
         self.made.disks[number] = f"disk of step {len(self.told)}"
         self.start(number)
+
+    def go_back(self, number: int) -> None:
+        """The master is promoted on its snapshot while others are down, and counts past them before they are back."""
+        for each in self.running():
+            if each == number or self.chance.random() < 0.8:
+                self.kill(each)
+        self.restore(number)
+        self.promote(number, "anna")
+        for _ in range(self.chance.choice((0, 8)) if self.master == number else 0):
+            self.write(number)
 
     def reseed(self, number: int) -> None:
         self.made.copy(number, of=self.master)
@@ -220,6 +231,8 @@ def test_no_history_loses_a_row_unannounced(databases: Callable[[int], list[Data
     chance = random.Random(seed)
     walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance, loses_disks=seed % 2 == 1)
     walk.made.copies = False
+    for number in walk.running() if walk.loses_disks else ():
+        walk.take_snapshot(number)
     try:
         for _ in range(STEPS):
             walk.step()
