@@ -1,0 +1,46 @@
+"""A replica's machine loses its power, and with it all that was not synced."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from fixtures.databases import Database, needs_mariadb, stop_all
+from fixtures.replicated_set import ReplicatedSet
+from hamgr_sandbox.disks import DiskStore
+
+pytestmark = [*needs_mariadb, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")]
+
+
+def test_a_replica_that_has_just_begun_to_follow_finds_what_it_has_acknowledged(
+    databases: Callable[[int], list[Database]], installed: Path, disk: DiskStore, tmp_path: Path
+) -> None:
+    """Its master.info was empty, so it was not promoted; and an order to do so dropped its relay log."""
+    (master,), replica = databases(1), Database(1, tmp_path / "disk")
+    shutil.copytree(installed, replica.data)
+    made = ReplicatedSet([master, replica])
+    try:
+        replica.start(f"--tmpdir={tmp_path}")
+        subprocess.run(["sync", "-f", replica.home], check=True)  # its data are old
+        made.promote(0)
+        made.settle()
+        with replica.session() as dump:
+            dump.run("LOCK TABLES app.t READ")
+            master.sql(*(f"INSERT INTO app.t VALUES ({number}, 0)" for number in range(5)))
+            master.kill()
+            disk.lose_unsynced("n1")
+            replica.kill()
+        disk.unstage("pvc-1", "n1", replica.home)
+        disk.detach("pvc-1", "n1")
+        disk.attach("pvc-1", "n1")
+        disk.stage("pvc-1", "n1", replica.home)
+        replica.start(f"--tmpdir={tmp_path}")
+        made.gone = {0}
+        assert "it has all that was acknowledged" in made.promote(1).reason
+        assert replica.ids() == set(range(5))
+    finally:
+        stop_all([replica])
