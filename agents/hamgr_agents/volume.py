@@ -151,7 +151,7 @@ class VolumeAgent(Agent):
             except UnusableVolume as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, error.message)
             if leaving := _why_leaving(ctx):
-                return ActionResult(Ocf.ERR_CONFIGURED, leaving)
+                return waiting(leaving)
             if unreachable := _why_not_here(ctx, volume):
                 return ActionResult(Ocf.ERR_INSTALLED, unreachable)
             if doubled := twins(volume, access(ctx).cache.list(PV)):
@@ -162,12 +162,12 @@ class VolumeAgent(Agent):
         return settle(ctx, step, _disk_watch(ctx), by_watch=partial(step, by_watch=True))
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: the claim is bound and no foreign pod uses it, or a start would bring it a step nearer to being bound."""
+        """OK: the claim is bound, stays, and no foreign pod uses it, or a start would bring it nearer to that."""
         why = ""
         try:
             volume = _volume(ctx)
             rival = self._rival(ctx, [], access(ctx).cache.list(POD, ctx.text("namespace")))
-            why = _another_user(volume, rival) if rival is not None and rival.foreign else ""
+            why = _another_user(volume, rival) if rival is not None and rival.foreign else _why_leaving(ctx)
         except NotFound as error:
             why = why_no_step(ctx) if needs_steps(ctx) else error.message
         except UnboundClaim:

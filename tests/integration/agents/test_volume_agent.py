@@ -236,7 +236,8 @@ def test_a_claim_is_kept_from_deletion_while_it_is_managed(world: ScriptedCluste
     cache = sees.cache
     wait_until(lambda: is_terminating(cache.get(PVC, "data", "default") or claim))
     result = AGENT.perform("start", sees)
-    assert result.rc is Ocf.ERR_CONFIGURED
+    assert result.waiting, "as a failure it outlasted the claim, and kept the resource off all nodes"
+    assert AGENT.perform("may-start", sees).waiting
     assert "claim default/data is being deleted, and kubelets refuse new pods on it" in result.reason
     stranger = replace(context("disk", "n1", claim="data"), cluster="another")
     assert AGENT.perform("release", stranger).rc is Ocf.OK
