@@ -79,6 +79,8 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
         if not doing and rest.failed and with_starts:
             raise StartFailed(f"{'; '.join(rest.failed)}; `hamgr status` says what runs")
         if not doing:
+            for name, why in rest.waiting.items() if with_starts else ():
+                click.echo(f"{name} still waits, as before: {why}", err=True)
             return
         if waits not in ("", told):
             told = waits

@@ -161,6 +161,11 @@ def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
     return _score(instance, attributes) > 0 and not attributes.get(f"{STATE}{instance}")
 
 
+def is_unfit(instance: str, attributes: Mapping[str, str]) -> bool:
+    """Whether its agent has said that an instance is never to be promoted as it is. attributes: of its node."""
+    return _score(instance, attributes) < 0
+
+
 def _score(instance: str, attributes: Mapping[str, str]) -> int:
     (name,) = promotion_score(instance, None)
     return parse(attributes.get(name))

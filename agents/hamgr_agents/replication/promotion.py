@@ -120,7 +120,7 @@ def _hear_all(group: Group, guessed: int, own: Seen) -> None:
     absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
     if absent:
         told = f"{group.names[group.me]} is not promoted: {absent[0]} is awaited, since {LOST}"
-        raise Refused(f"{told}. {IF_LOST}")
+        raise Refused(f"{told}. {IF_LOST}: {group.loss_order}")
     has = highest((own.written, own.has()))
     for number, seen in found.items():
         if number != guessed and isinstance(seen, Seen) and _has_more(seen, own, has):
@@ -363,12 +363,12 @@ def _succeed(
         heard[group.me] = _what_it_has(session, group, record, group.me, left(until))
     except NotYet as error:
         if not accepted_by:
-            raise
+            raise NotYet(f"{error}, so the master's disk is awaited. {IF_LOST}: {group.loss_order}") from error
         heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error), apart=True)
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
     former = {_FORMER: _former_master(group.record())} if record.master == _FORMER else {}
-    judged = judge(record, group.me, heard, missing | former, accepted_by)
+    judged = judge(record, group.me, heard, missing | former, accepted_by, group.loss_order)
     if not isinstance(judged, Promote):
         raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     now, began = replication(session), time.monotonic()
@@ -451,8 +451,10 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     """
     seen, unapplied = _receive_no_more(session, wait_s, sure=number in record.armed)
     is_blank = seen.replication is None and not (record.is_guess and seen.has())  # a guess arms the real master too
-    if number in record.armed and (is_blank or not group.has_its_disk(record, number)):
+    if number in record.armed and not group.has_its_disk(record, number):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
+    if number in record.armed and is_blank:
+        raise NotYet("its data say nothing of having followed: what it has acknowledged may be missing")
     return _as_heard(group, record, number, seen, unapplied)
 
 

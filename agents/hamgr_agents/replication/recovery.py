@@ -14,8 +14,8 @@ from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
-IF_LOST = "Only if that is lost for good: `hamgr switchover SET NODE --accept-loss`"
-"""The way out of waiting for a disk."""
+IF_LOST = "Only if that is lost for good"
+"""With which the way out of waiting for a disk begins."""
 CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE: take the one that was the master last"
 """What to do where instances have parted, and nothing tells which of them clients have written to."""
 
@@ -59,11 +59,12 @@ def judge(
     heard: Mapping[int, Heard],
     missing: Mapping[int, str],
     accepted_by: str = "",
+    loss_order: str = "`hamgr switchover SET NODE --accept-loss`",
 ) -> Promote | Refuse:
     """Whether instance ``me`` may be promoted. ``missing``: who was not heard, and how it is called.
 
     accepted_by: the operator who has ordered to go on whatever is lost. Then one in trouble will do, unless another
-    one in none has as much.
+    one in none has as much. loss_order: as in `Group`.
     """
     heard = {number: _by_marks(record, number, heard) for number in heard}
     own = heard[me]
@@ -79,7 +80,7 @@ def judge(
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
     if awaited and not accepted_by:
-        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}")
+        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}: {loss_order}")
     everything = highest(each.has for number, each in heard.items() if record.master in (None, number))
     if record.master not in heard:
         everything = highest(each.has for each in heard.values())

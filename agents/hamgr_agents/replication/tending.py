@@ -421,13 +421,14 @@ def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers)
     master = group.names.get(record.master or 0, "the master")
     told = f"kept out: it has transactions that {master} never had, up to {apart}"
     older = not record.has_had_a_part(group.me)
-    return State(told, "it has diverged from the master", broken=True, apart=apart, masters=masters, older=older)
+    reads = f"it has diverged from the master; `hamgr reseed {group.names[group.me]}` replaces its data by a copy"
+    return State(told, reads, broken=True, apart=apart, masters=masters, older=older)
 
 
 def _unrelated(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
     ways = f"{group.loss_order} if they are the right ones, else `hamgr reseed {group.names[group.me]}`"
     told = f"kept out: its data have another history than those of {group.name(record.master or 0)}: {ways}"
-    return replace(_diverged(group, record, apart, masters), told=told, older=True)
+    return replace(_diverged(group, record, apart, masters), told=told, reads=told, older=True)
 
 
 def _ends_here(group: Group, master: int, now: Replication | None, since: Since) -> str:

@@ -68,7 +68,7 @@ def _chosen(peers: Sequence[Peer], order: api.Switchover) -> Peer:
     there = [peer for peer in able if order.node in ("", peer.node)]
     if not there:
         where = f" on {order.node}" if order.node else ""
-        raise Refusal(f"no instance{where} could be promoted: those that run are {placed}", Exit.NO_OBJECT)
+        raise Refusal(f"no instance{where} could be promoted: replicas that run: {placed}", Exit.NO_OBJECT)
     best = max(there, key=lambda peer: (is_in_step(peer.instance, peer.attributes), peer.score))
     if order.accept_loss:
         return best
@@ -116,11 +116,12 @@ def reseed(parts: Parts, order: api.Reseed, by: str) -> api.Done:
 
 
 def being_seeded(parts: Parts) -> dict[str, str]:
-    """The instances that run with an order to copy the others' data, and what each waits for. No action is under way
-    for that: a start ends long before its copy."""
+    """The instances with an order to copy the others' data, and what each waits for. No action is under way for
+    that: a start ends long before its copy."""
     ordered = (order.resource for order in parts.cluster_state.overrides.orders if order.name == "reseed")
     peers = (peer for name in ordered for peer in parts.peers.of(base_of(name)) if peer.instance == name)
-    return {peer.instance: "it gets a copy of the data, and does not follow yet" for peer in peers if peer.node}
+    copies, stopped = "it gets a copy of the data, and does not follow yet", "it gets its copy once it can be started"
+    return {peer.instance: copies if peer.node else stopped for peer in peers}
 
 
 def is_replicated(parts: Parts, resource: str) -> bool:

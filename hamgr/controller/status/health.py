@@ -24,7 +24,8 @@ from hamgr.api.status import (
 from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
-from hamgr.executor.sets import READS, UNPROBED, UNSAFE, UNTENDED, WRITES
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_unfit
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -206,8 +207,9 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding]:
 
 
 def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
-    """Copies that are up and do not follow, and masters that wait for one: healthy to whoever asks if they answer."""
-    for leaf in (leaf for top in doc.resources for leaf in primitives(top) if leaf.role in ("Promoted", "Unpromoted")):
+    """Copies that are up and do not follow, and masters that lack one: healthy to whoever asks if they answer."""
+    leaves = ((top, leaf) for top in doc.resources for leaf in primitives(top))
+    for top, leaf in (pair for pair in leaves if pair[1].role in ("Promoted", "Unpromoted")):
         for node in (node for node in doc.nodes if node.name in leaf.nodes):
             if leaf.role == "Promoted":
                 if why := node.attributes.get(f"{WRITES}{leaf.id}", ""):
@@ -219,11 +221,18 @@ def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                         "and writes wait when the replicas are lost"
                     )
                     yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
+                if node.attributes.get(f"{ALONE}{leaf.id}") and len(top.children) > 1:
+                    text = (
+                        f"no replica could take over from {leaf.id} on {node.name}: a failover has to bring its disk "
+                        f"up elsewhere. `hamgr status` and `hamgr why {top.id}` tell of the other instances"
+                    )
+                    yield Lasting(Finding("master-alone", text, resource=leaf.id, node=node.name), REPLICA_S)
                 continue
             why = node.attributes.get(f"{READS}{leaf.id}", "yes")
             if why != "yes":
                 text = f"{leaf.id} on {node.name} serves no reads: {why}"
-                yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), REPLICA_S)
+                after_s = 0.0 if is_unfit(leaf.id, node.attributes) else REPLICA_S
+                yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
 
 
 # --- resources -------------------------------------------------------------------------------------------------------
@@ -592,9 +601,10 @@ def _of_failures(doc: StatusDoc) -> Iterator[Finding]:
             error = next((f for f in doc.failed if (f.resource, f.node) == (entry.resource, entry.node)), None)
             why = f"{_failure(error)}; " if error is not None else ""
             advice = (_MEND if entry.resource in blocked else _TRIED_AGAIN).format(resource=entry.resource)
+            where = "any node" if error is not None and error.rc == Ocf.ERR_CONFIGURED else entry.node
             yield Finding(
                 "node-barred",
-                f"{entry.resource} may not run on {entry.node} any more: {why}{advice}",
+                f"{entry.resource} may not run on {where} any more: {why}{advice}",
                 resource=entry.resource,
                 node=entry.node,
             )

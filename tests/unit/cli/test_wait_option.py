@@ -28,7 +28,7 @@ def test_a_start_that_has_begun_to_wait_is_waited_for_whatever_others_order(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert wait(monkeypatch, Rest("", BOTH, ("db",)), Rest("", BOTH), Rest("transition 7", OLD), Rest("", OLD)) == 4
-    assert capsys.readouterr().err == "db waits: no Secret\n"
+    assert capsys.readouterr().err == "db waits: no Secret\nweb still waits, as before: no quota\n"
 
 
 def test_a_start_that_has_failed_is_an_error_once_nothing_more_is_tried(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,6 +19,7 @@ from hamgr.api.status import (
     by_severity,
 )
 from hamgr.controller.status.health import Insight, Lasting, Patience, assess
+from hamgr.executor.sets import ALONE
 from hamgr.scheduler.output.explain import Account
 from hamgr.scheduler.transition import Reason, SummaryLine
 
@@ -131,6 +132,23 @@ def test_a_master_whose_writes_wait_is_critical_and_a_replica_that_does_not_foll
         ("writes-wait", CRITICAL, "writes to db:0 on n1 wait: no replica acknowledges"),
         ("replica", WARNING, "db:1 on n2 serves no reads: it is 90 s behind"),
     ]
+
+
+def test_a_replica_that_is_kept_out_is_a_warning_at_once_and_so_is_a_master_that_stays_alone() -> None:
+    pair = (replace(DB, id="db:0", role="Promoted"), replace(DB, id="db:1", role="Unpromoted", nodes=("n2",)))
+    nodes = (
+        replace(N1, attributes={f"{ALONE}db:0": "yes"}),
+        replace(N2, attributes={"reads-db:1": "it has diverged", "master-db:1": "-INFINITY"}),
+    )
+
+    def told(instances: tuple[ResourceStatus, ...]) -> list[list[str]]:
+        clone, patience = ResourceStatus("dbs", kind="clone", promotable=True, children=instances), Patience()
+        document = replace(WELL, nodes=nodes, resources=(clone,))
+        return [[found.code for found in patience.settle(assess(document, Insight()), at)] for at in (0.0, 11.0)]
+
+    assert told(pair) == [["replica"], ["master-alone", "replica"]]
+    assert told((pair[0], replace(pair[1], role="Stopped", nodes=()))) == [[], ["master-alone"]]
+    assert told(pair[:1]) == [[], []], "a set of one is meant to be alone"
 
 
 @pytest.mark.parametrize(

@@ -716,7 +716,7 @@ def test_who_waits_for_a_reseed_does_until_the_replica_follows_and_who_waits_for
     assert ask("reseed", instance=chosen.instance) == ("", [chosen.instance], [chosen.instance])
     world.apply(TEXT + "  - {id: web, agent: dummy}\n")
     assert ask("rest") == ("", [chosen.instance], [])
-    assert ask("target-role", resource="set", role="Stopped") == ("", [], [])
+    assert ask("target-role", resource="set", role="Stopped") == ("", [chosen.instance], [])
     assert ask("target-role", resource="set", role=None) == ("", [chosen.instance], [])
     monitor = next(op for op in world.executor.recurring() if op.name == chosen.instance)
     follows = {f"master-{chosen.instance}": "7"}

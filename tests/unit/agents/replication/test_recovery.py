@@ -127,7 +127,7 @@ def test_who_still_follows_a_master_of_before_may_acknowledge_to_it_again() -> N
     assert record.armed == {1, 2}
     judged = judge(replace(record, alone=""), 1, {1: has(10)}, {0: "db:0", 2: "db:2"})
     told = "db:1 is not promoted: db:2 may have acknowledged more: awaiting it, or the disk of db:0"
-    assert judged == Refuse(f"{told}. {IF_LOST}")
+    assert judged == Refuse(f"{told}. {IF_LOST}: `hamgr switchover SET NODE --accept-loss`")
     assert record.disarmed(2).promoted(1, "new").promoted(0, "new").armed == frozenset()
 
 
