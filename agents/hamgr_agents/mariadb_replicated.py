@@ -56,6 +56,7 @@ from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, Template
 from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
+from hamgr_agents.replication.gtid import new_mark
 from hamgr_agents.replication.instance_pod import (
     CERTIFICATES,
     EMPTY,
@@ -253,7 +254,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             is_void = _has_lost_all_disks(ctx, record)
         numbers = {peer.number for peer in ctx.peers}
         if is_void or (before.anew and before.master not in numbers):
-            anew = before.begun_anew(numbers).to_json()
+            anew = before.begun_anew(numbers, new_mark()).to_json()
             record = from_json(ctx.record.update(lambda now: anew if from_json(now) == before else now))
         if ctx.number != (record.master or 0) and (record.master is None or record.anew):
             first = ctx.instance.replace(f":{ctx.number}", f":{record.master or 0}")

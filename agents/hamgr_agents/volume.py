@@ -150,7 +150,7 @@ class VolumeAgent(Agent):
                 return waiting(take_step(ctx)) if needs_steps(ctx) else self._step_towards_bound(ctx)
             except UnusableVolume as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, error.message)
-            if leaving := _why_leaving(ctx):
+            if not asked_for and (leaving := _why_leaving(ctx)):  # one that waits has begun nothing
                 return waiting(leaving)
             if unreachable := _why_not_here(ctx, volume):
                 return ActionResult(Ocf.ERR_INSTALLED, unreachable)

@@ -1,8 +1,9 @@
 """GTID positions of MariaDB, ``DOMAIN-SERVER-SEQUENCE``: what a server has, and what it lacks that another one has.
 
 A GTID does not name one transaction for ever: a server that has lost its last ones, to a snapshot say, gives their
-numbers to others. So where a set goes on without what somebody may have, its history gets a *mark*: a transaction that
-changes nothing, under a `server_id` that is used this once. ``gtid_binlog_state`` tells for good who has that.
+numbers to others. So where a set begins, or goes on without what somebody may have, its history gets a *mark*: a
+transaction that changes nothing, under a `server_id` that is used this once. ``gtid_binlog_state`` tells for good who
+has that.
 """
 
 from __future__ import annotations

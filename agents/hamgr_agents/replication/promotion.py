@@ -77,7 +77,7 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
-            if accepted_by:
+            if accepted_by or record.master is None:
                 check_mark(session)
             if record.master is None and not accepted_by:
                 if why := why_unfit(session):
@@ -424,7 +424,8 @@ def _become_master(
     def promoted(now: SetRecord) -> SetRecord:
         if group.me in now.unrelated:
             now = now.gone_back_to(group.me, group.copies())
-        mark = new_mark() if by_order or now.lacks_mark(seen.state) else 0  # the last one has not got here
+        # Only after an ordinary promotion is it known that no disk has what the new history will number anew.
+        mark = new_mark() if by_order or now.master is None or now.lacks_mark(seen.state) else 0
         return now.promoted(group.me, alone, at, disk, unheard, seen.state, mark)
 
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record

@@ -165,11 +165,12 @@ class SetRecord:
         """Whether the master's history is to have a mark, and that is not in this state."""
         return bool(self.mark) and not state.has_of(self.mark)
 
-    def begun_anew(self, numbers: Collection[int]) -> SetRecord:
+    def begun_anew(self, numbers: Collection[int], mark: int) -> SetRecord:
         """Once all disks on record are gone, and with them all that it says of data, but for who had the newest.
-        numbers: of the instances that the set has now."""
+        numbers: of the instances that the set has now. mark: as in `promoted`: the new disks may be made of snapshots,
+        and another one's of a later one than the master's."""
         master = self.master if self.master in numbers else 0
-        return SetRecord(master, self.term, alone="all disks of the set were deleted", anew=True)
+        return SetRecord(master, self.term, alone="all disks of the set were deleted", anew=True, mark=mark)
 
     def following(self, number: int, forgotten: str = "", disk: str = "") -> SetRecord:
         """A replica is about to acknowledge, and has nothing that the master has not. forgotten: why it may have lost

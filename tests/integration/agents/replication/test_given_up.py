@@ -11,6 +11,7 @@ from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion, tending
+from hamgr_agents.replication.gtid import new_mark
 from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.steps import applied, follow
 from hamgr_agents.replication.tending import tend_master
@@ -58,6 +59,20 @@ def test_a_replica_stays_out_when_its_master_has_used_all_of_its_gtids_anew(data
     made.copy(1, of=0)
     made.seeds[1] = "anna 1"
     made.settle()
+
+
+@pytest.mark.parametrize("record", ["of disks that are all gone", "lost"])
+def test_a_set_that_begins_on_snapshots_keeps_out_the_replica_with_a_later_one(
+    databases: Databases, record: str
+) -> None:
+    """Clients had counted past it before it was started: it joined, and a failover lost what they had written."""
+    made = on_a_snapshot(databases)
+    made.disks[1] = "made-of-a-later-snapshot"
+    made.shared.value = {} if record == "lost" else made.record.begun_anew({0, 1}, new_mark()).to_json()
+    made.promote(0)
+    write(made.databases[0], range(200, 215))
+    bring_back(made, 1)
+    assert "kept out" in made.tend(1).told
 
 
 def test_an_order_that_was_cut_short_leaves_its_mark(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -176,7 +191,7 @@ def test_an_order_that_leaves_no_instance_behind_marks_the_history_all_the_same(
     made.disks[1] = "made-of-the-later-one"
     state = made.tend(1)
     assert "kept out" in state.told
-    assert str(made.look(1).state.beyond(state.masters)) == "0-1-11", "the ledger has what is beyond that"
+    assert str(made.look(1).state.beyond(state.masters)) == "0-1-12", "the ledger has what is beyond that"
 
 
 def test_an_order_changes_nothing_where_the_mark_may_not_be_written(databases: Databases) -> None:
@@ -289,7 +304,7 @@ def test_an_order_tells_from_where_rows_are_lost_when_applying_has_stopped(datab
     wait_until(lambda: made.tend(0) and made.record.alone)
     first.kill()
     made.gone = {0}
-    assert "after GTID 0-*-1; db:1 is no whole copy" in made.promote(1, accepted_by="anna").lost
+    assert "after GTID 0-*-2; db:1 is no whole copy" in made.promote(1, accepted_by="anna").lost
 
 
 def test_a_replica_that_has_had_a_filter_takes_over_by_order_alone_which_tells_the_loss(databases: Databases) -> None:

@@ -164,7 +164,7 @@ def test_a_replaced_master_that_cannot_take_its_tail_back_starts_as_it_is_and_is
     assert "CREATE TABLE app.more" in (old.data / "hamgr-saved" / "replaced-2.sql").read_text()
     old.start()
     made.gone = set()
-    assert "kept out: it has transactions that db:1 never had, up to 0-1-3" in made.tend(0).told
+    assert "kept out: it has transactions that db:1 never had, up to 0-1-4" in made.tend(0).told
     assert (made.look(0).read_only, made.look(0).replication) == (True, None)
     assert (old.ids(), new.ids()) == ({-7}, set())
 

@@ -148,13 +148,14 @@ def test_a_copy_that_was_made_across_a_switchover_knows_of_all_that_the_former_m
     """Its donor has told who wrote what before the copy began. As a master it would have all others kept out."""
     made = started(databases, 3)
     first, second, copy = made.databases
+    ((before,),) = first.sql("SELECT @@gtid_binlog_state")
     first.sql(INSERTS[0])
     made.demote(0)
     made.promote(1)
     made.settle()
     second.sql(INSERTS[1])
     wait_until(lambda: copy.ids() == {1, 2})
-    copy.sql("STOP SLAVE", "RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_binlog_state = '0-1-1,0-2-3'")
+    copy.sql("STOP SLAVE", "RESET SLAVE ALL", "RESET MASTER", f"SET GLOBAL gtid_binlog_state = '{before},0-2-4'")
     made.settle()
     made.demote(1)
     made.promote(2)

@@ -645,7 +645,7 @@ def test_an_errant_transaction_keeps_a_replica_out(databases: Databases) -> None
     made = started(databases, 2)
     made.databases[1].sql("FLUSH TABLES")
     state = made.tend(1)
-    assert "kept out: it has transactions that db:0 never had, up to 0-2-2" in str(state)
+    assert "kept out: it has transactions that db:0 never had, up to 0-2-3" in str(state)
 
 
 @pytest.mark.parametrize(
@@ -997,7 +997,7 @@ def test_a_replica_that_is_written_to_in_the_middle_of_a_switchover_is_promoted_
     made = started(databases, 2)
     made.demote(0)
     made.databases[1].sql("INSERT INTO app.t VALUES (-1, 1)")
-    with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-2") as refused:
+    with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-3") as refused:
         made.promote(1)
     assert (refused.value.better, made.record.master, made.look(1).read_only) == (0, 0, True)
     assert "goes on as the master" in made.promote(0).reason
