@@ -21,7 +21,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 USUAL_S = 300.0
 _LOOKS_EVERY_S = 0.5
 _STATUS_S = 5.0  # for which the status is waited for: with hundreds of resources it takes its time
-_STATUS_LOOKS_EVERY_S = 0.1
+_FIRST_PAUSE_S = 0.1
 
 
 class StartFailed(CommandError):
@@ -93,7 +93,9 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
 
 def _await_status(store: Store, deadline: float) -> None:
     """A script's next line is likely to be `hamgr status`. That it lags is no error: the order is carried out."""
+    pause_s = _FIRST_PAUSE_S
     while time.monotonic() < deadline:
-        time.sleep(_STATUS_LOOKS_EVERY_S)
+        time.sleep(pause_s)
+        pause_s = min(1.5 * pause_s, _LOOKS_EVERY_S)
         if not ask_through(store, AskRest()).status_lags:
             return

@@ -161,9 +161,9 @@ def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
     return _score(instance, attributes) > 0 and not attributes.get(f"{STATE}{instance}")
 
 
-def is_unfit(instance: str, attributes: Mapping[str, str]) -> bool:
-    """Whether its agent has said that an instance is never to be promoted as it is. attributes: of its node."""
-    return _score(instance, attributes) < 0
+def is_kept_out(instance: str, attributes: Mapping[str, str]) -> bool:
+    """Whether its agent begins its state with "kept out": no waiting makes it follow. attributes: of its node."""
+    return attributes.get(f"{STATE}{instance}", "").startswith("kept out")
 
 
 def _score(instance: str, attributes: Mapping[str, str]) -> int:

@@ -41,9 +41,11 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
             closed |= set(nodes)
     places = len(set(usable) - closed) or 1
     needed = -(-len(numbers(clone, cib)) // places)
-    told = next((dict(one.pairs)["clone-node-max"] for one in clone.meta if "clone-node-max" in dict(one.pairs)), "")
+    ours = f"{clone.id}-spread"
+    meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
+    told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
     most = max(needed, int(told) if told.isdigit() else 1)
-    return replace(clone, meta=(NvSet((("clone-node-max", str(most)),), f"{clone.id}-spread", INFINITY), *clone.meta))
+    return replace(clone, meta=(NvSet((("clone-node-max", str(most)),), ours, INFINITY), *meta))
 
 
 def _has_own_disks(resource: Resource) -> bool:

@@ -25,7 +25,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_unfit
+from hamgr.executor.sets import ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_kept_out
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -231,7 +231,7 @@ def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
             why = node.attributes.get(f"{READS}{leaf.id}", "yes")
             if why != "yes":
                 text = f"{leaf.id} on {node.name} serves no reads: {why}"
-                after_s = 0.0 if is_unfit(leaf.id, node.attributes) else REPLICA_S
+                after_s = 0.0 if is_kept_out(leaf.id, node.attributes) else REPLICA_S
                 yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
 
 

@@ -18,6 +18,7 @@ from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
+from hamgr.controller.placement.spread import spread
 from hamgr.controller.present import present
 from hamgr.controller.status.health import Stranded
 from hamgr.scheduler.engine import run
@@ -57,7 +58,7 @@ def stranded_without(cib: Cib, configuration: Cib, node: str, now: int) -> dict[
 
 def _without(cib: Cib, node: str) -> Cib:
     states = tuple(history.member_fenced(state) if state.name == node else state for state in cib.node_states)
-    return replace(cib, node_states=states)
+    return spread(replace(cib, node_states=states))
 
 
 def _at_its_best(configuration: Cib) -> Cib:

@@ -661,22 +661,36 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     assert doing(world.parts.transitions, []) == ""
 
 
-def test_a_set_with_one_node_left_could_not_fail_over() -> None:
+def findings_of(world: SetWorld) -> list[str]:
+    """Once it is at rest, and each node was looked at."""
+    world.transitions.reschedule("something has changed")
+    world.settle()
+    reporter = reporter_of(world, SimpleNamespace(token=None, node="n1", fenced_txn=lambda **_: 1))
+    for _ in range(4):
+        reporter.publish(news=True)
+    return [finding.text for finding in published_by(reporter).findings]
+
+
+@pytest.mark.parametrize(("first", "second", "last"), [("n1", "n3", "n2"), ("n2", "n3", "n1"), ("n1", "n2", "n3")])
+def test_a_set_with_one_node_left_could_not_fail_over(first: str, second: str, last: str) -> None:
     """Master and replica on the same machine were CLUSTER OK."""
     world = SetWorld(text=TEXT)
-    reporter = reporter_of(world, SimpleNamespace(token=None, node="n1", fenced_txn=lambda **_: 1))
+    world.settle()
+    world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", first))
+    assert findings_of(world) == []
+    world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", second))
+    why = f"{first}, {second}: it was moved or banned from there (`hamgr clear set`)"
+    assert findings_of(world) == [f"set (disk, db) could not fail over: without {last} it would run nowhere; {why}"]
 
-    def found_without(node: str) -> list[str]:
-        world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", node))
-        world.transitions.reschedule("an operator has asked for it")
-        world.settle()
-        for _ in range(4):
-            reporter.publish(news=True)
-        return [finding.text for finding in published_by(reporter).findings]
 
-    assert found_without("n1") == []
-    why = "n1, n3: it was moved or banned from there (`hamgr clear set`)"
-    assert found_without("n3") == [f"set (disk, db) could not fail over: without n2 it would run nowhere; {why}"]
+def test_a_master_whose_disk_would_be_brought_up_beside_a_replica_could_fail_over() -> None:
+    world = SetWorld(text=TEXT)
+    world.settle()
+    for peer in world.parts.peers.of("db"):
+        if peer.role != PROMOTED:
+            never = {f"master-{peer.instance}": "-INFINITY"}
+            world.cluster_state.update(peer.node, lambda state, never=never: history.set_attributes(state, never))
+    assert findings_of(world) == []
 
 
 def test_who_waits_for_an_order_does_while_the_promotion_that_it_has_asked_for_is_refused() -> None:
