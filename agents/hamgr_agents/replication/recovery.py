@@ -86,6 +86,9 @@ def judge(
         everything = highest(each.has for each in heard.values())
     lacking = own.has.lacks(everything)
     if lacking and better is not None and better != me and not own.trouble:
+        if own.state.has_parted(heard[better].state):  # it has not more then, whatever its numbers
+            told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
+            return Refuse(f"{told}. Name the node of that one; once it is promoted, an order goes back", better)
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
         return Refuse(told, better, has_more=True)
     if not lacking and not awaited and not own.trouble:

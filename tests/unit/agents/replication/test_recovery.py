@@ -145,6 +145,26 @@ def test_who_did_not_answer_at_a_promotion_has_to_belong_to_what_came_of_it() ->
     assert not record.following(2).astray(2, alone)
 
 
+MARK = 2**31 + 7
+
+
+def of_history(number: int, state: str) -> Heard:
+    return Heard(f"db:{number}", position(state), state=writers(state))
+
+
+def test_an_order_does_not_pass_to_higher_numbers_of_another_history() -> None:
+    heard = {1: of_history(1, "0-1-9"), 2: of_history(2, f"0-1-2,0-{MARK}-3,0-3-5")}
+    judged = judge(SetRecord(0, 4, alone="it has just been promoted"), 2, heard, {0: "db:0"}, "anna")
+    assert isinstance(judged, Refuse)
+    assert (judged.better, judged.has_more) == (1, False)
+
+
+def test_a_replica_that_has_not_come_to_the_mark_yet_is_of_the_same_history() -> None:
+    heard = {1: of_history(1, "0-1-2"), 2: of_history(2, f"0-1-2,0-{MARK}-3,0-1-5")}
+    judged = judge(SetRecord(0, 4, frozenset({1, 2})), 1, heard, {0: "db:0"})
+    assert judged == Refuse("db:1 lacks 3 transactions: promoting db:2 instead", 2, has_more=True)
+
+
 def test_a_promotion_of_which_nothing_is_left_counts_for_nothing() -> None:
     """db:1 wrote nothing before db:2, which lacks the last rows, was promoted by order."""
     record = SetRecord(0, 1).promoted(1, "", "0-0-10", unheard={0}, state=writers("0-1-10"))
