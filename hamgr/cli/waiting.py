@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import AskRest
+from hamgr.api.requests import AskRest, Rest
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
@@ -74,13 +74,9 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
         awaited.update(rest.new if with_starts else ())  # and stay so, whatever others order meanwhile
         waits = ", ".join(f"{name} waits: {why}" for name, why in rest.waiting.items() if name in awaited)
         doing = rest.doing or waits
-        if not doing and with_starts and rest.status_lags:
-            _await_status(store, min(deadline, time.monotonic() + _STATUS_S))
-        if not doing and rest.failed and with_starts:
-            raise StartFailed(f"{'; '.join(rest.failed)}; `hamgr status` says what runs")
         if not doing:
-            for name, why in rest.waiting.items() if with_starts else ():
-                click.echo(f"{name} still waits, as before: {why}", err=True)
+            if with_starts:
+                _conclude(store, rest, deadline)
             return
         if waits not in ("", told):
             told = waits
@@ -89,6 +85,16 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
             text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
             raise CommandError(text, Exit.TIMEOUT)
         time.sleep(_LOOKS_EVERY_S)
+
+
+def _conclude(store: Store, rest: Rest, deadline: float) -> None:
+    """At rest: tell what has come of the starts. Raises StartFailed."""
+    if rest.status_lags:
+        _await_status(store, min(deadline, time.monotonic() + _STATUS_S))
+    if rest.failed:
+        raise StartFailed(f"{'; '.join(rest.failed)}; `hamgr status` says what runs")
+    for name, why in rest.waiting.items():
+        click.echo(f"{name} still waits, as before: {why}", err=True)
 
 
 def _await_status(store: Store, deadline: float) -> None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
+from hamgr_agents.replication.recovery import LOSS_ORDER
 from hamgr_agents.replication.steps import Source
 from hamgr_agents.replication.view import Seen, look
 from hamgr_agents.sql import Admit, Login, Session
@@ -68,7 +69,7 @@ class Group:
     terms: Terms
     disk: Callable[[int], str] = lambda _number: ""
     seed: Callable[[int], str] = lambda _number: ""
-    loss_order: str = "`hamgr switchover SET NODE --accept-loss`"
+    loss_order: str = LOSS_ORDER
 
     def record(self) -> SetRecord:
         """As it is in etcd now. Raises ValueError."""

@@ -14,9 +14,11 @@ from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
+LOSS_ORDER = "`hamgr switchover SET NODE --accept-loss`"
+"""The order to go on whatever is lost, where set and node are not known."""
 IF_LOST = "Only if that is lost for good"
 """With which the way out of waiting for a disk begins."""
-CHOOSE = "`hamgr switchover SET NODE --accept-loss` goes on with the one on NODE: take the one that was the master last"
+CHOOSE = f"{LOSS_ORDER} goes on with the one on NODE: take the one that was the master last"
 """What to do where instances have parted, and nothing tells which of them clients have written to."""
 
 
@@ -59,7 +61,7 @@ def judge(
     heard: Mapping[int, Heard],
     missing: Mapping[int, str],
     accepted_by: str = "",
-    loss_order: str = "`hamgr switchover SET NODE --accept-loss`",
+    loss_order: str = LOSS_ORDER,
 ) -> Promote | Refuse:
     """Whether instance ``me`` may be promoted. ``missing``: who was not heard, and how it is called.
 
