@@ -54,10 +54,16 @@ fi
 MYSQL_PWD=$(password admin)
 export MYSQL_PWD="${MYSQL_PWD%.}"
 set -- --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER"
-mariadb "$@" --batch --skip-column-names --execute='SELECT @@gtid_binlog_state'
+writers() { mariadb "$@" --batch --skip-column-names --execute='SELECT @@gtid_binlog_state'; }
+writers "$@"
 # The official image's healthcheck.sh logs in by this file, which belongs to the accounts and is in no backup.
 printf '%s\n' "$(base64 -w0 "$HAMGR_DATA/.my-healthcheck.cnf" 2>/dev/null)"
-exec mariadb-backup --no-defaults --backup --stream=mbstream "$@" --datadir="$HAMGR_DATA" --target-dir="$HAMGR_RUN/copy"
+mariadb-backup --no-defaults --backup --stream=mbstream "$@" --datadir="$HAMGR_DATA" --target-dir="$HAMGR_RUN/copy"
+# A backup tells only who has written last, and it may have taken hours: others have written meanwhile, a mark perhaps.
+cd "$(mktemp -d -p "$HAMGR_RUN")"
+trap 'rm -r "$PWD"' EXIT
+writers "$@" >hamgr-state-after
+mbstream -c hamgr-state-after
 END
 export HAMGR_RUN="$run"
 case $HAMGR_HOST in *:*) family=-6 ;; *) family=-4 ;; esac # by itself socat listens for IPv4 alone

@@ -160,9 +160,13 @@ END
 is_whole() { # whether the copy has data, and in each domain has come as far as its donor had when it was asked
     [ -d "$incoming/mysql" ] || return 1
     for each in $(tr , ' ' <"$incoming/hamgr-state"); do
-        has=$(cut -f3 "$incoming"/*_binlog_info | tr , '\n' | sed -n "s/^${each%%-*}-[0-9]*-//p")
-        [ "${has:-0}" -ge "${each##*-}" ] || return 1
+        has "$each" || return 1
     done
+}
+
+has() { # whether the copy has come as far as a GTID of its donor
+    last=$(cut -f3 "$incoming"/*_binlog_info | tr , '\n' | sed -n "s/^${1%%-*}-[0-9]*-//p")
+    [ "${last:-0}" -ge "${1##*-}" ]
 }
 
 tell_progress() { # to whoever connects: the phase, and how many MiB there are
@@ -181,8 +185,9 @@ tell_progress() { # to whoever connects: the phase, and how many MiB there are
 positions() { # the statements that give a copy its place in the replication
     gtid=$(cut -f3 "$incoming"/*_binlog_info | tr -d '\n')
     state=$(cat "$incoming/hamgr-state")
-    for each in $(printf %s "$gtid" | tr , ' '); do # the state was read before the copy was made: raise it
-        state=$(printf %s "$state" | tr , '\n' | grep -v "^${each%-*}-" | tr '\n' ',')$each
+    after=$(cat "$incoming/hamgr-state-after" 2>/dev/null) || :
+    for each in $(printf %s "$after,$gtid" | tr , ' '); do # the state was read before the copy was made: raise it
+        ! has "$each" || state=$(printf %s "$state" | tr , '\n' | grep -v "^${each%-*}-" | tr '\n' ',')$each
     done
     printf "RESET MASTER;\nSET GLOBAL gtid_binlog_state = '%s';\nSET GLOBAL gtid_slave_pos = '%s';\nSHUTDOWN;\n" \
         "$state" "$gtid"

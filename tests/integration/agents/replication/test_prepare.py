@@ -344,6 +344,30 @@ def spoiled(folder: Path, program: str, script: str) -> Iterator[None]:
     path.unlink()
 
 
+def test_a_copy_has_the_mark_that_its_donor_got_while_it_was_made(databases: Databases, tmp_path: Path) -> None:
+    """It had the master's rows, and was kept out as one of the history that the order had given up."""
+    made = started(databases, 3)
+    new, begun, go_on = made.databases[2], tmp_path / "begun", tmp_path / "go-on"
+    for lost in (new, made.databases[0]):
+        lost.kill()
+    made.gone = {0, 2}
+    slow = f'case "$*" in *--backup*) touch {begun}; until [ -e {go_on} ]; do sleep 0.1; done ;; esac; exec $real "$@"'
+    with spoiled(tmp_path, "mariadb-backup", slow), donor(made.databases[1]) as address, ThreadPoolExecutor(1) as pool:
+        copy = pool.submit(prepare, new, donors=address, seed="1")
+        try:
+            wait_until(begun.exists)
+            made.promote(1, accepted_by="anna")
+            written(made, 1)
+        finally:
+            go_on.touch()
+        assert "the copy is in place" in copy.result()
+    new.start()
+    made.gone = {0}
+    assert made.look(2).state == made.look(1).state
+    made.settle()
+    assert new.ids() == made.databases[1].ids()
+
+
 def test_a_copy_that_is_interrupted_or_not_whole_never_counts_and_is_made_again(
     databases: Databases, tmp_path: Path
 ) -> None:
