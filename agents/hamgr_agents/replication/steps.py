@@ -10,7 +10,6 @@ from __future__ import annotations
 import itertools
 import time
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
@@ -110,22 +109,19 @@ def follow(session: Session, source: Source) -> None:
         session.run("RESET SLAVE ALL")
         session.run(to, *told)
     # The period last: each CHANGE MASTER that does not name it sets it back.
-    with _synced(session):
-        session.run(f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
+    _run_synced(session, f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
     session.run("START SLAVE")
 
 
-@contextmanager
-def _synced(session: Session) -> Iterator[None]:
-    """Meanwhile master.info and relay-log.info are synced when they are written: without them a server finds no relay
-    log after a power failure. To leave that on would cost two more syncs for each event."""
+def _run_synced(session: Session, statement: str) -> None:
+    """And have master.info and relay-log.info synced when it writes them: without them a server finds no relay log
+    after a power failure. To leave that on would cost two more syncs for each event, so it is all one statement, which
+    no change of the leader cuts short."""
     before = session.rows("SELECT @@sync_master_info, @@sync_relay_log_info")[0]
-    statement = "SET GLOBAL sync_master_info = %s, GLOBAL sync_relay_log_info = %s"
-    session.run(statement, 1, 1)
-    try:
-        yield
-    finally:
-        session.run(statement, *map(int, before))
+    sync = "SET GLOBAL sync_master_info = {}, GLOBAL sync_relay_log_info = {};"
+    on, back = sync.format(1, 1), sync.format(*map(int, before))
+    on_error = f"DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN {back} RESIGNAL; END;"
+    session.run(f"BEGIN NOT ATOMIC {on_error} {on} EXECUTE IMMEDIATE %s; {back} END", statement)
 
 
 def apply_without_waiting(session: Session) -> None:

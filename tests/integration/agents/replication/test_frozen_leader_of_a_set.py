@@ -18,6 +18,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents import sql
 from hamgr_agents.replication.group import Group
 from hamgr_agents.replication.promotion import Refused, demote, promote
+from hamgr_agents.replication.tending import Since, tend_replica
 
 from hamgr.kube.errors import Barred
 
@@ -119,6 +120,23 @@ def test_a_late_statement_opens_no_second_master(
         with Writer(made.databases[made.record.master or 0].port, at * 1_000_000) as writer:
             wait_until(lambda writer=writer: len(writer.acknowledged) > 5)  # type: ignore[misc]
     assert stood >= 4
+
+
+def test_a_leader_that_is_replaced_while_a_replica_rejoins_leaves_it_no_slower(databases: Databases) -> None:
+    """It synced two more files for each event until its next start."""
+    made = ReplicatedSet(databases(2))
+    made.promote(0)
+    syncs = "SELECT @@sync_master_info, @@sync_relay_log_info"
+    before = made.databases[1].sql(syncs)
+    for at in range(1, 100):
+        leader, thread = begin(lambda group: tend_replica(group, Since()), made.group(1), at)
+        leader.thawed.set()
+        thread.join(30)
+        assert made.databases[1].sql(syncs) == before, f"frozen before statement {at}"
+        if not leader.stands.is_set():
+            break
+    assert at > 4
+    made.settle()
 
 
 def test_a_late_promotion_opens_nobody_beside_a_third_server(
