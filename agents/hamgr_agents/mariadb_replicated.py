@@ -385,13 +385,14 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return first, last
 
     def _copied(self, ctx: ActionContext) -> ActionResult | None:
-        """What is to be said of an instance whose server is not up yet, since it gets a copy of the data; None: it does
-        not."""
+        """What is to be said of an instance whose server is not up yet, since it gets a copy of the data, or takes back
+        what it has written as the master; None: it does neither."""
         pod = self._our_pod(ctx)
         if pod is None or not self._is_copied(ctx, pod):
             return None
-        told = "a copy of the data is being made"
         far = copy_progress(address_of(pod), _copy_port(ctx)) if address_of(pod) and _is_prepared(pod) else ""
+        rejoins = _replaced_by(pod) and not (far or _told_to_prepare(pod, SEEDED))
+        told = "it was the master, and recovers as a replica" if rejoins else "a copy of the data is being made"
         return ActionResult(Ocf.OK, told, attributes=_attributes(ctx, _NEVER, f"{told}: {far}" if far else told, told))
 
     def _is_copied(self, ctx: ActionContext, pod: Obj) -> bool:

@@ -5,7 +5,7 @@ The server's own time-out is infinite: only hamgr lets a master acknowledge alon
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -90,7 +90,7 @@ def next_step(
         away = [replicas[n] for n in sorted(record.armed) if n in replicas]
         silent = not acknowledging and bool(away) and all(r.gone or r.since_s >= patience_s for r in away)
         if silent or master.waits_s >= patience_s:
-            return Step(Do.DEGRADE, reason=_why_alone(away))
+            return Step(Do.DEGRADE, reason=why_alone(away))
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):
         return Step(Do.VOUCH, min(whole))
     elif master.waits_s and master.copied and not acknowledging:
@@ -115,7 +115,8 @@ def is_alone(record: SetRecord, replicas: Mapping[int, Replica], lag_s: float) -
     return bool(record.alone) or not any(near)
 
 
-def _why_alone(away: list[Replica]) -> str:
+def why_alone(away: Collection[Replica]) -> str:
+    """What keeps these replicas from acknowledging."""
     if not away:
         return "no replica acknowledges"
     told = [f"{r.name} {'is stopped' if r.gone else r.trouble or 'does not acknowledge'}" for r in away]

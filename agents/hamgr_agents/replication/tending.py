@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from math import inf
 
 from hamgr_agents.monitoring import UNWATCHED_S
-from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step
+from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Writers
 from hamgr_agents.replication.record import LOST, SetRecord
@@ -197,7 +197,8 @@ def _missing(record: SetRecord, seen: Seen, replicas: dict[int, Replica]) -> Sta
         return State("writes wait: no replica acknowledges", writes="no replica acknowledges")
     if record.alone:
         told = "only its disk has everything" if seen.waits else "acknowledges alone"
-        return State(f"{told}: {record.alone}")
+        all_away = replicas and not any(r.receives() for r in replicas.values())  # the record says how it began
+        return State(f"{told}: {why_alone(replicas.values()) if all_away else record.alone}")
     return State()
 
 

@@ -131,7 +131,7 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
     named = name_of(pv) if pv is not None else "its PersistentVolume"
     if pvc is not None and is_terminating(pvc):
         return (
-            f"claim {told} is being deleted: its last pod keeps it, kubelets refuse new ones, so nothing can fail "
+            f"claim {told} is being deleted: kubelets refuse new pods with it, so nothing can start or fail "
             f"over. Keep the data: {RETAIN.format(pv=named)}, then a new claim with volumeName {named} (clear the "
             "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file. If it is meant to "
             "go, as for a restore: `hamgr disable` and `hamgr unmanage` what uses it"

@@ -727,6 +727,18 @@ def test_the_set_goes_on_without_a_master_that_clone_max_no_longer_has(databases
     assert writer.acknowledged <= made.databases[0].ids()
 
 
+def test_a_master_says_why_it_is_alone_now(databases: Databases) -> None:
+    """A day after a failover it still said that it had just been promoted."""
+    made = started(databases, 2)
+    made.databases[0].kill()
+    made.gone = {0}
+    made.promote(1)
+    assert "acknowledges alone: db:0 is stopped" in str(made.tend(1))
+    made.databases[0].start()
+    made.gone = set()
+    assert "acknowledges alone: db:0 does not follow the master yet" in str(made.tend(1))
+
+
 def test_a_master_that_never_acknowledges_alone_says_that_its_writes_wait(databases: Databases) -> None:
     made = started(databases, 2)
     made.databases[1].kill()

@@ -247,6 +247,13 @@ def test_a_long_copy_is_looked_after_by_the_monitor_and_holds_up_nothing_else(mo
     assert not agent._is_copied(ctx, pod)
 
 
+def test_a_replaced_master_that_takes_its_time_is_not_said_to_get_a_copy(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent, pod = ReplicatedMariaDbAgent(), starting(prepares=True)
+    pod["spec"]["initContainers"][0]["env"] = [{"name": "HAMGR_REPLACED", "value": "2@0-0-7"}]
+    monkeypatch.setattr(agent, "_our_pod", lambda _ctx: pod)
+    assert agent.monitor(context(Record(master=0), MASTER)).reason == "it was the master, and recovers as a replica"
+
+
 def test_a_server_that_was_started_on_its_own_data_has_no_such_time() -> None:
     """It may be the master: while it does not come up, another one can be promoted."""
     now, agent = [1000.0], ReplicatedMariaDbAgent()
