@@ -9,10 +9,13 @@ sandbox.down()
 
 import shutil
 import signal
+import threading
 from pathlib import Path
+from typing import Any
 
 from hamgr.api.exits import Exit
 from hamgr_sandbox import bringup, observe, plane, remains
+from hamgr_sandbox.blocking import BlockingClient
 from hamgr_sandbox.bringup import Report
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.etcd import EtcdAccess
@@ -44,6 +47,8 @@ class Sandbox:
     def __init__(self, directory: Path, options: Options | None = None) -> None:
         self.layout = Layout(directory.absolute())
         self._options = options or Options()
+        self._client: BlockingClient | None = None
+        self._client_lock = threading.Lock()
 
     @property
     def record(self) -> Record:
@@ -88,6 +93,12 @@ class Sandbox:
         """Where clients reach a Service of type LoadBalancer: address and first port; None while it has none."""
         return observe.load_balancer_address(self.kubeconfig, service, namespace)
 
+    def request(self, verb: str, path: str, *body: Any, **parameters: str) -> dict[str, Any]:
+        """One request to the API server, by a connection that stays until `down`. Raises ApiError, KubeconfigError."""
+        with self._client_lock:
+            client = self._client = self._client or BlockingClient(self.kubeconfig)
+        return client.request(verb, path, *body, **parameters)
+
     # Up and down
 
     def up(self, report: Report = _silent, timeout_s: float = READY_TIMEOUT_S) -> None:
@@ -117,6 +128,10 @@ class Sandbox:
 
     def down(self) -> None:
         """Stop exactly what `up` has started and remove all but the logs. Idempotent, also after an unclean end."""
+        with self._client_lock:
+            client, self._client = self._client, None
+        if client is not None:
+            client.close()
         if self.layout.root.is_dir():
             with remains.locked(self.layout):
                 remains.clear(self.layout)

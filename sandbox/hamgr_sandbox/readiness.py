@@ -13,7 +13,7 @@ from hamgr_sandbox.init import Spec
 from hamgr_sandbox.layout import Layout, Record
 from hamgr_sandbox.programs import control_machine
 
-_LOOK_AGAIN_S = 0.05
+_LOOK_AGAIN_S = 0.2  # each look costs two TLS handshakes, while a dozen programs want the processor to start
 _LOG_TAIL_LINES = 5
 _LOG_LINE_LENGTH = 240
 

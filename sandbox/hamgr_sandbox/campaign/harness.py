@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import threading
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -24,7 +23,7 @@ from hamgr.store.store import Store
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.etcd_history import EtcdHistory
 from hamgr_sandbox.campaign.schedule import NODES, Levels, Schedule
-from hamgr_sandbox.client import Access, ApiError, Client, load_kubeconfig
+from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.layout import CLUSTER_NAME, Options
@@ -171,7 +170,6 @@ class Harness:
         self.shape = Shape()
         self.late: list[str] = []
         self._store: Store | None = None
-        self._access: Access | None = None
         self._daemons: dict[str, ProcessId] = {}
         self._past: EtcdHistory | None = None
         self._address: tuple[str, int] | None = None
@@ -182,7 +180,6 @@ class Harness:
         self.sandbox.down()
         self._address = None
         self.sandbox.up()
-        self._access = load_kubeconfig(self.sandbox.kubeconfig)
         for path, body in self.application.objects():
             self.request("post", path, body)
         self._store = Store(self.sandbox.etcd.store_config(CLUSTER_NAME))
@@ -212,14 +209,7 @@ class Harness:
 
     def request(self, verb: str, path: str, *body: Any) -> dict[str, Any]:
         """One request to the API server. Raises ApiError."""
-
-        async def ask() -> dict[str, Any]:
-            assert self._access is not None, "the sandbox is not up"
-            async with Client(self._access, timeout_s=_REQUEST_TIMEOUT_S) as client:
-                answer: dict[str, Any] = await getattr(client, verb)(path, *body)
-                return answer
-
-        return asyncio.run(ask())
+        return self.sandbox.request(verb, path, *body)
 
     def pods(self) -> list[dict[str, Any]]:
         """The application's pods. Raises ApiError."""

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,14 +18,15 @@ from hamgr.api.events import Event
 from hamgr.api.status import StatusDoc
 from hamgr.kube.pods import is_ready
 from hamgr.store.errors import StoreError
-from hamgr.store.eventlog import read_events
+from hamgr.store.eventlog import EVENTS
 from hamgr.store.store import Store
-from hamgr_sandbox.client import ApiError, Client
+from hamgr.store.values import Entry
+from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.writer import ANSWER_TIMEOUT_S, CONNECT_TIMEOUT_S
 from hamgr_sandbox.examples import EXAMPLES, SINGLE, Application, example_objects
 from hamgr_sandbox.layout import Options
-from hamgr_sandbox.observe import look, read
+from hamgr_sandbox.observe import look
 
 NAMESPACE = "default"
 _LOOK_S = 0.05
@@ -64,6 +64,8 @@ class DemoCluster:
         self.sandbox = Sandbox(directory, Options(nodes=3, hamgrd=hamgr, etcd_members=etcd_members))
         self.password = ""
         self._store: Store | None = None
+        self._entries: Mapping[str, Entry] = {}
+        self._events: dict[str, Event] = {}
         self._beside = ThreadPoolExecutor()
         self._begun: list[Future[None]] = []
 
@@ -83,7 +85,7 @@ class DemoCluster:
     def down(self) -> None:
         if self._store is not None:
             self._store.close()
-            self._store = None
+            self._store, self._entries, self._events = None, {}, {}
         self.sandbox.down()
 
     def _create_objects(self) -> None:
@@ -120,19 +122,12 @@ class DemoCluster:
 
     def request(self, verb: str, path: str, *body: Any) -> dict[str, Any]:
         """One request to the API server. Raises ApiError."""
-
-        async def ask() -> dict[str, Any]:
-            async with Client.from_kubeconfig(self.sandbox.kubeconfig, timeout_s=5.0) as client:
-                answer: dict[str, Any] = await getattr(client, verb)(path, *body)
-                return answer
-
-        return asyncio.run(ask())
+        return self.sandbox.request(verb, path, *body)
 
     def pods(self, selector: str = "app=mariadb") -> list[dict[str, Any]]:
         """The database's pods."""
         path = f"/api/v1/namespaces/{NAMESPACE}/pods?labelSelector={quote(selector)}"
-        listed = read(self.sandbox.kubeconfig, path)
-        return list(listed.get("items") or [])
+        return list(self.request("get", path).get("items") or [])
 
     def active_pod(self) -> dict[str, Any]:
         """The pod that clients write to. Raises NotInTime when there is none."""
@@ -190,10 +185,13 @@ class DemoCluster:
         """Everything the leaders have told so far."""
         if self._store is None:
             return []
-        try:
-            return [Event.from_value(value) for _, value in read_events(self._store)]
+        try:  # each is decoded once: this is asked ten times a second while an outage is measured
+            self._entries = self._store.read_each([EVENTS], self._entries)[EVENTS].entries
         except StoreError:
             return []
+        known = self._events
+        self._events = {key: known.get(key) or Event.from_value(each.value) for key, each in self._entries.items()}
+        return [self._events[key] for key in sorted(self._events)]
 
     @property
     def calm(self) -> str:
