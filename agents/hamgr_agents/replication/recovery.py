@@ -76,8 +76,9 @@ def judge(
         if not accepted_by:
             return Refuse(told, better)
         if better is not None and heard[better].has and heard[better].has.covers(keeps):
-            other = f"; {heard[better].name} can be, if you name its node" if own.apart else ""
-            return Refuse(told + other, better, has_more=not own.apart)
+            has_more = not own.apart and _is_ahead_of(heard[better], own)
+            other = "" if has_more else f"; {heard[better].name} can be, if you name its node"
+            return Refuse(told + other, better, has_more=has_more)
     if record.master == me:
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
@@ -92,7 +93,7 @@ def judge(
             told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
             return Refuse(f"{told}. Name the node of that one; once it is promoted, an order goes back", better)
         told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
-        return Refuse(told, better, has_more=True)
+        return Refuse(told, better, has_more=_is_ahead_of(heard[better], own))
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
             return Promote(f"promoted {own.name}: nothing is on record, so the set begins with its data")
@@ -113,13 +114,19 @@ def judge(
     return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
 
 
+def _is_ahead_of(further: Heard, own: Heard) -> bool:
+    """Of one with higher numbers: whether marks show those to be of the same history. What it has received and not
+    applied may be of any."""
+    return not (own.state.has_parted(further.state) or further.state.lacks_marks(own.state))
+
+
 def _by_marks(record: SetRecord, number: int, heard: Mapping[int, Heard]) -> Heard:
     """An instance as it counts where marks show an armed one to be of another history. The record need not know: it
     may be older than the order, or than the disk. One that is armed itself may have acknowledged what it has."""
     own, is_armed = heard[number], number in record.armed
     for other in (heard[n] for n in sorted(record.armed & heard.keys())):
         if own.state.has_parted(other.state) and (not is_armed or own.state.lacks_marks(other.state)):
-            told = f"it has another history than {other.name}, since an order to accept a loss"
+            told = f"it has another history than {other.name}"
             return replace(own, has=own.has if is_armed else Position(), trouble=told, apart=True, given_up=True)
     return own
 

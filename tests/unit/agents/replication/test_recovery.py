@@ -152,8 +152,10 @@ def of_history(number: int, state: str) -> Heard:
     return Heard(f"db:{number}", position(state), state=writers(state))
 
 
-def test_an_order_does_not_pass_to_higher_numbers_of_another_history() -> None:
-    heard = {1: of_history(1, "0-1-9"), 2: of_history(2, f"0-1-2,0-{MARK}-3,0-3-5")}
+@pytest.mark.parametrize(("applied", "trouble"), [("0-1-9", ""), ("0-1-9", "it is broken"), ("0-1-2", "")])
+def test_an_order_does_not_pass_to_higher_numbers_of_another_history(applied: str, trouble: str) -> None:
+    named = replace(of_history(2, f"0-1-2,0-{MARK}-3,0-3-5"), trouble=trouble)
+    heard = {1: replace(of_history(1, applied), has=position("0-1-9")), 2: named}
     judged = judge(SetRecord(0, 4, alone="it has just been promoted"), 2, heard, {0: "db:0"}, "anna")
     assert isinstance(judged, Refuse)
     assert (judged.better, judged.has_more) == (1, False)
