@@ -59,8 +59,10 @@ class Writers:
         return Writers({**self.last, **other.beyond(self).last})
 
     def up_to(self, at: Position) -> Writers:
-        """Those who had written their last transaction when the history came to this position."""
-        return Writers({who: sequence for who, sequence in self.last.items() if sequence <= at.last.get(who[0], 0)})
+        """The servers that had written their last transaction when the history came to this position. No marks: that
+        somebody has come so far does not tell in which history."""
+        before = {who: sequence for who, sequence in self.last.items() if sequence <= at.last.get(who[0], 0)}
+        return Writers({who: sequence for who, sequence in before.items() if not is_mark(who[1])})
 
     def astray(self, server: int, began: Position) -> Writers:
         """What is here of after ``began`` and no part of the history that ``server`` has gone on with from there.

@@ -23,6 +23,7 @@ from hamgr_agents.replication.steps import (
     check_mark,
     close_for_writes,
     disabled_events,
+    follow_nobody,
     open_for_writes,
     rescue,
     stop_following,
@@ -77,16 +78,19 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     with ThreadPoolExecutor(1) as pool:  # the old master is asked while our own session is opened: writes may wait
         asked = None if master in (None, group.me) else pool.submit(_last_of, group, master)
         with writing(group.locate(group.me), group.admit, left(until)) as session:
-            if accepted_by or record.master is None:
+            begins = record.master is None or record.anew
+            if accepted_by or begins:
                 check_mark(session)
+            if begins and not accepted_by and (why := why_unfit(session)):
+                raise Refused(f"no set begins: {why}")
             if record.master is None and not accepted_by:
-                if why := why_unfit(session):
-                    raise Refused(f"no set begins: {why}")
                 _refuse_as_former_replica(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
                 _hear_all(group, master, look(session))
             if master == group.me and not accepted_by:
                 _compare(group, record, look(session))
+                if record.anew:  # on a snapshot of a replica, perhaps
+                    _apply_all(group, session, until)
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
             if last is None and master != group.me:
@@ -156,7 +160,7 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
 def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
     """Have the master on record take writes, the mark first: who has any of those writes has the mark too."""
     if record.mark and record.lacks_mark(look(session).state):
-        stop_following(session)
+        follow_nobody(session)  # first: with the mark, one that follows counts as replaced since
         write_mark(session, record.mark)
     open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
 
@@ -175,7 +179,8 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
             raise Refused(f"{told}: {group.name(number)} takes writes", number)
         if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
-    if record.is_outdated(master_follows=own.replication is not None):
+    has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
+    if record.is_outdated(master_follows=own.replication is not None) and not has_not_begun:
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
 
 
@@ -253,9 +258,7 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
     """Where the record does not tell who has what, and an operator has chosen this one. No other master takes writes.
     Raises Refused."""
     name = group.names[group.me]
-    unapplied = _apply_received(session, until)
-    if unapplied is not None and unapplied.is_slow:
-        raise StillApplying(f"{name} is still applying what it had received")
+    unapplied = _apply_all(group, session, until)
     own = look(session)
     heard, in_doubt = _hear_out(group, own)
     if (better := surpassing(record, group.me, own, heard)) is not None:
@@ -332,6 +335,14 @@ def _apply_received(session: Session, until: float) -> Unapplied | None:
         if left(until) <= 0:
             return Unapplied("", now.received)
     return None
+
+
+def _apply_all(group: Group, session: Session, until: float) -> Unapplied | None:
+    """As `_apply_received`, of this instance. Raises StillApplying where only time is missing."""
+    unapplied = _apply_received(session, until)
+    if unapplied is not None and unapplied.is_slow:
+        raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
+    return unapplied
 
 
 def _have_parted(own: Seen, master: Seen) -> bool:

@@ -180,12 +180,11 @@ def write_mark(session: Session, mark: int) -> None:
 
 
 def set_history(session: Session, state: Writers) -> None:
-    """Begin the binary log anew, knowing who has written what. For a server that follows nobody and takes no writes."""
+    """Begin the binary log anew, knowing who has written what. For a server that applies and writes nothing."""
     ordered = sorted(state.last.items(), key=lambda each: each[1])  # of a domain, the last one is its position
     gtids = ",".join(f"{domain}-{server}-{sequence}" for (domain, server), sequence in ordered)
-    _count_as_applied(session)  # or its position would be nowhere between the next two statements
-    session.run("RESET MASTER")
-    session.run("SET GLOBAL gtid_binlog_state = %s", gtids)
+    _count_as_applied(session)  # or its position would be nowhere between these two, which no other leader could finish
+    session.run("BEGIN NOT ATOMIC EXECUTE IMMEDIATE 'RESET MASTER'; SET GLOBAL gtid_binlog_state = %s; END", gtids)
 
 
 def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Collection[str] = ()) -> None:

@@ -319,10 +319,11 @@ def tend_replica(group: Group, since: Since) -> State:
         return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
-    if master.written and not (seen.written or seen.applied):
+    apart = _apart(record, group.me, seen, master)
+    # Of a restored backup the position may be that of long ago: a master's does not move.
+    if master.written and not (apart or seen.written or (seen.applied and seen.replication is not None)):
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
-    apart = _apart(record, group.me, seen, master)
     if apart and record.is_guess and master.read_only:  # it may be the real master
         return _beside_a_guess(group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
@@ -480,10 +481,12 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
             raise NotYet("it is still applying what it had received")
     if now is not None:
         session.run("STOP SLAVE")
-        if _apart(record, group.me, look(session), master):
+        if _apart(record, group.me, seen := look(session), master):
             raise NotYet("it has diverged from the master")
-    if now is None and (passed := master.state.up_to(everything)).beyond(seen.state):
-        set_history(session, seen.state.joined(passed))  # a copy has what its donor had told before it began
+    passed = master.state.up_to(seen.kept())
+    is_unlogged = seen.applied and not seen.written  # it was a replica before hamgr, without log_slave_updates
+    if is_unlogged or (now is None and passed.beyond(seen.state)):  # a copy knows only what its donor has told
+        set_history(session, seen.state.joined(passed))
     forgotten = "" if whole else f"{group.names[group.me]} has just been started"
 
     def following(now: SetRecord) -> SetRecord:

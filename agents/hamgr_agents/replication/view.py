@@ -111,7 +111,7 @@ def look(session: Session) -> Seen:
         server_id=int(server_id),
         written=position(_text(written)),
         applied=position(_text(applied)),
-        state=writers(_text(state)),
+        state=writers(_text(state)) or writers(_text(applied)),  # a restored backup has no binary log
         waits=bool(int(waits)),
         waits_s=float(oldest_ms or 0) / 1000,
         without_space=bool(int(starving)),

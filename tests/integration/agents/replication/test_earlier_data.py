@@ -1,0 +1,149 @@
+"""Sets on data that hamgr has not made: restored backups, snapshots of a replica, a pair that was running before."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from fixtures.databases import Database, needs_mariadb
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication import promotion
+from hamgr_agents.replication.gtid import new_mark
+
+pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
+Databases = Callable[[int], list[Database]]
+
+
+def write(database: Database, numbers: range) -> None:
+    database.sql(*(f"INSERT INTO app.t VALUES ({number}, 1)" for number in numbers))
+
+
+def backup(of: Database) -> Path:
+    to = of.home / "backup"
+    login = ["--host=127.0.0.1", f"--port={of.port}", "--user=root", "--password=secret", f"--datadir={of.data}"]
+    for step in (["--backup", *login], ["--prepare"]):
+        command = ["mariadb-backup", "--no-defaults", *step, f"--target-dir={to}"]
+        subprocess.run(command, check=True, capture_output=True)
+    return to
+
+
+def restore(database: Database, saved: Path) -> None:
+    database.kill()
+    shutil.rmtree(database.data)
+    shutil.copytree(saved, database.data)
+
+
+def begin_anew(made: ReplicatedSet) -> None:
+    """Both have new disks, and db:0 is started first."""
+    made.disks, made.copies, made.gone = {0: "new-0", 1: "new-1"}, False, {1}
+    made.shared.value = made.record.begun_anew({0, 1}, new_mark()).to_json()
+    made.databases[0].start()
+
+
+@pytest.mark.parametrize("masters", ["older", "empty"])
+def test_a_backup_that_is_newer_than_the_master_is_kept_out_until_an_order_goes_back_to_it(
+    databases: Databases, installed: Path, masters: str
+) -> None:
+    """It has no binary log. It was given the master's mark, and the next failover lost what was written since."""
+    made = started(databases, 2)
+    first, second = made.databases
+    first.take_snapshot()
+    write(first, range(100, 110))
+    wait_until(lambda: 109 in second.ids())
+    restore(second, backup(second))
+    restore(first, first.home / "snapshot" if masters == "older" else installed)
+    begin_anew(made)
+    made.promote(0)
+    write(first, range(200, 215))
+    second.start()
+    made.gone = set()
+    assert "kept out: its data have another history" in str(made.tend(1))
+    assert not made.record.armed
+    made.demote(0)
+    assert made.promote(1, accepted_by="anna").lost
+    assert second.ids() == set(range(100, 110))
+    assert "kept out" in str(made.tend(0))
+
+
+def test_a_backup_of_the_master_does_not_follow_from_where_that_was_promoted(databases: Databases) -> None:
+    """It stopped at the first row that it had already, and went on acknowledging."""
+    made = started(databases, 2)
+    first, second = made.databases
+    write(first, range(1, 10))
+    restore(second, backup(first))
+    made.disks[1] = "restored"
+    second.start()
+    assert "kept out: its data are no copy" in str(made.tend(1))
+    assert not made.look(1).acknowledges
+
+
+def test_a_set_begins_anew_on_a_snapshot_of_a_replica_with_all_that_it_had_received(databases: Databases) -> None:
+    """It was never promoted: the record was taken to be older than its servers."""
+    made = started(databases, 2)
+    first, second = made.databases
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    first.sql("STOP SLAVE SQL_THREAD")
+    write(second, range(1, 4))
+    first.take_snapshot()
+    first.sql("START SLAVE SQL_THREAD")
+    made.demote(1)
+    made.promote(0)
+    second.kill()
+    first.restore()
+    begin_anew(made)
+    made.promote(0)
+    assert first.ids() == {1, 2, 3}
+    assert not made.look(0).read_only
+
+
+def adopted_pair(databases: Databases, *, master: int, log_slave_updates: bool) -> ReplicatedSet:
+    """A master and its replica as they ran before hamgr, which has started db:0."""
+    made = ReplicatedSet(databases(2), copies=False, gone={1})
+    old, replica = made.databases[master], made.databases[1 - master]
+    for each, server in ((old, 100), (replica, 101)):
+        each.kill()
+        each.start(f"--server-id={server}", f"--log-slave-updates={int(log_slave_updates)}")
+        each.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+    old.sql("SET sql_log_bin = 0", "CREATE USER repl IDENTIFIED BY 'r'", "GRANT REPLICATION SLAVE ON *.* TO repl")
+    to = f"MASTER_HOST='127.0.0.1', MASTER_PORT={old.port}, MASTER_USER='repl', MASTER_PASSWORD='r'"
+    replica.sql(f"CHANGE MASTER TO {to}, MASTER_USE_GTID=slave_pos", "START SLAVE")
+    write(old, range(1, 6))
+    wait_until(lambda: 5 in replica.ids())
+    for each in made.databases:
+        each.kill()
+    made.databases[0].start()
+    return made
+
+
+def test_an_adopted_pair_that_did_not_log_what_it_applied_survives_its_first_switchover(databases: Databases) -> None:
+    made = adopted_pair(databases, master=0, log_slave_updates=False)
+    first, second = made.databases
+    made.promote(0)
+    second.start()
+    made.gone = set()
+    made.settle()
+    write(first, range(10, 13))
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    assert first.ids() == second.ids()
+
+
+@pytest.mark.parametrize("step", ["follow_nobody", "write_mark", "open_for_writes"])
+def test_the_first_promotion_of_a_former_replica_is_finished_by_the_next_leader(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    made = adopted_pair(databases, master=1, log_slave_updates=True)
+    monkeypatch.setattr(promotion, step, Mock(side_effect=ConnectionError))
+    with pytest.raises(ConnectionError):
+        made.promote(0)
+    monkeypatch.undo()
+    made.promote(0)
+    assert not made.look(0).read_only
