@@ -23,12 +23,12 @@ setup-tests:
 	@tools/setup etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
-# Tests mostly wait, so two cores carry three at a time.
+# Tests mostly wait, so two cores carry five at a time, or four sandboxes.
 # What fails while the machine is busy with other tests is tried once more with the machine for itself, and both are shown.
 test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests
 	@rm -rf .pytest_cache/v/cache/lastfailed
-	$(BIN)/pytest -n 3 --dist loadfile --no-loadscope-reorder --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
-	$(BIN)/pytest -n 3 --dist loadfile --no-loadscope-reorder tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
+	$(BIN)/pytest -n 5 --dist loadfile --no-loadscope-reorder --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
+	$(BIN)/pytest -n 4 --dist loadfile --no-loadscope-reorder tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
 
 test-newest: ## the same with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1
@@ -46,7 +46,7 @@ lock: ## requirements.lock anew: the newest packages that pyproject.toml allows,
 lint: setup ## ruff, mypy, import-linter
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/mypy
+	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 
 unit: setup ## the fast tests alone

@@ -1,5 +1,6 @@
 """Fixtures that every test may ask for; see the modules in tests/fixtures."""
 
+import gc
 import os
 
 import pytest
@@ -15,3 +16,23 @@ settings.register_profile("hamgr", deadline=None, suppress_health_check=[HealthC
 settings.load_profile("hamgr")
 pytest.register_assert_rewrite("fixtures")  # what an audit has found is to be read in its failure
 pytest_plugins = ["fixtures.etcd"]
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """With several workers, files that compute are spread among those that wait for servers, or each kind would have
+    the machine for itself in turn."""
+    if not hasattr(config, "workerinput"):
+        return
+    files = list(dict.fromkeys(item.path for item in items))
+    waiting = [file for file in files if "integration" in file.parts]
+    computing = [file for file in files if file not in waiting]
+    if waiting and computing:
+        # The last ones are short, and fill the gaps at the end.
+        place = {file: number / len(waiting) for number, file in enumerate(waiting)}
+        place |= {file: 1.3 * number / len(computing) for number, file in enumerate(computing)}
+        items.sort(key=lambda item: place[item.path])
+
+
+def pytest_collection_finish() -> None:
+    """Thousands of tests and all that they import stay until the end: no garbage collection need look at them again."""
+    gc.freeze()

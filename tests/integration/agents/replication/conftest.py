@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
@@ -25,11 +26,19 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return home / "data"
 
 
+def _memory() -> Path | None:
+    """Where there is room these servers take a third less time in memory: a killed one loses nothing by that, and
+    tests of power failures have disks of their own. TMPDIR chooses another place."""
+    shared = Path("/dev/shm")
+    has_room = os.access(shared, os.W_OK) and shutil.disk_usage(shared).free > 4 * 2**30
+    return shared if has_room and "TMPDIR" not in os.environ else None
+
+
 @pytest.fixture
 def databases(installed: Path) -> Iterator[Callable[[int], list[Database]]]:
     """So many servers, started, read-only and following nobody. In a place that the account mysql can reach as well."""
     made: list[Database] = []
-    place = Path(tempfile.mkdtemp(prefix="hamgr-databases-"))
+    place = Path(tempfile.mkdtemp(prefix="hamgr-databases-", dir=_memory()))
     place.chmod(0o755)
 
     def make(count: int) -> list[Database]:
