@@ -19,6 +19,7 @@ from hamgr.cli.connection import ENV_CONFIG, Target, resolve
 from hamgr.cli.exits import CommandError
 from hamgr.cli.verbs import ELSEWHERE, SANDBOX_SUMMARY, SIMULATE_SUMMARY, VERBS
 
+_COLLECT_AFTER = 50_000  # new objects: many commands import as many as that only when they run
 _NO_SANDBOX = (
     "the sandbox is not installed here: it is the package hamgr-sandbox in hamgr's source tree; run `make setup` in a "
     "checkout and use its .venv/bin/hamgr, or `pip install CHECKOUT/sandbox`"
@@ -57,6 +58,8 @@ class LazyGroup(click.Group):
                 raise
             raise CommandError(_NO_WEB.format(missing=error.name), Exit.UNAVAILABLE) from None
         assert isinstance(found, click.Command)
+        gc.freeze()  # or the first collections would look through all modules, a tenth of a command's time
+        gc.set_threshold(_COLLECT_AFTER)
         gc.enable()
         return found
 

@@ -31,12 +31,12 @@ def main(argv: Sequence[str] | None = None) -> int:
             from hamgr.cli.status_now import at_once
 
             if (answered := at_once(arguments[1:])) is not None:
-                gc.freeze()
                 return answered
         from hamgr.cli.group import run
 
         return run(arguments)
     finally:
+        gc.freeze()
         gc.enable()
 
 

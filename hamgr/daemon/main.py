@@ -119,6 +119,7 @@ def explain(error: Exception, config: Path) -> tuple[str, int]:
 
 
 def _run(path: Path, settings: Settings) -> int:
+    gc.set_threshold(*_COLLECT_AFTER)  # for the imports as well
     from hamgr.daemon.wiring import build
 
     heap = Heap()
@@ -143,7 +144,6 @@ def _run(path: Path, settings: Settings) -> int:
     try:
         log.info("started", version=__version__, cluster=settings.cluster, node=settings.node, pid=os.getpid())
         gc.freeze()  # modules live for ever: each full collection would hold up the loop to look through them
-        gc.set_threshold(*_COLLECT_AFTER)
         notifier.ready()
         daemon.controller.run(stop)
     finally:
