@@ -5,9 +5,10 @@ export VENV ?= .venv
 BIN := $(VENV)/bin
 export PATH := $(PATH):/usr/sbin:/sbin
 
+SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 ALONE = $(BIN)/pytest --last-failed --last-failed-no-failures none $(PYTEST_ARGS)
 
-.PHONY: help setup setup-tests demo test test-newest lock lint unit docs deb screenshots manifests soak incidents clean
+.PHONY: help setup setup-tests demo test test-long test-newest lock lint unit docs deb screenshots manifests soak incidents clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 18
@@ -23,12 +24,16 @@ setup-tests:
 	@tools/setup etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
-# Tests mostly wait, so two cores carry five at a time, or four sandboxes.
+# Tests mostly wait, so two cores carry four at a time, or three sandboxes.
 # What fails while the machine is busy with other tests is tried once more with the machine for itself, and both are shown.
-test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests
+test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests (under 20 minutes on two cores)
 	@rm -rf .pytest_cache/v/cache/lastfailed
-	$(BIN)/pytest -n 5 --dist loadfile --no-loadscope-reorder --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
-	$(BIN)/pytest -n 4 --dist loadfile --no-loadscope-reorder tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
+	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
+	$(SIDE_BY_SIDE) -n 3 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
+
+test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, further cases of sweeps
+	@rm -rf .pytest_cache/v/cache/lastfailed
+	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS) || $(ALONE)
 
 test-newest: ## the same with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1

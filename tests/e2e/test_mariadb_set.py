@@ -6,6 +6,7 @@ What a client was told is compared with what is there, and the instances with ea
 from __future__ import annotations
 
 import pytest
+from fixtures.long import long_but
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
@@ -13,6 +14,7 @@ from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.examples import REPLICATED
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(400)]
+ACTS = [act.name for act in REPLICATED_ACTS]
 
 
 @pytest.fixture(scope="module")
@@ -21,8 +23,9 @@ def stage(tmp_path_factory):
         yield made
 
 
-@pytest.mark.parametrize("number", range(len(REPLICATED_ACTS)), ids=[act.name for act in REPLICATED_ACTS])
-def test_no_acknowledged_row_is_lost(stage, number):
+@pytest.mark.parametrize("name", long_but(ACTS, "host-crashed", "host-partitioned", "switchover"))
+def test_no_acknowledged_row_is_lost(stage, name):
+    number = ACTS.index(name)
     act = REPLICATED_ACTS[number]
     before = stage.instance(master=True)["metadata"]
     result = play(stage, act, 1 + number * 100_000, quiet_display(), PATIENCE_S)

@@ -14,6 +14,7 @@ import pytest
 from fixtures.etcd import require_etcd
 from fixtures.kv_client import promised
 from fixtures.live_cluster import LiveCluster, stays
+from fixtures.long import long_but
 from hamgr_sandbox import plane, processes
 
 from hamgr.api.status import CRITICAL
@@ -49,7 +50,7 @@ def live(_impatient: LiveCluster) -> LiveCluster:
     return _impatient
 
 
-@pytest.mark.parametrize("how", ["frozen", "down"])
+@pytest.mark.parametrize("how", long_but(["frozen", "down"], "frozen"))
 def test_a_kubelet_that_does_not_work(live: LiveCluster, how: str) -> None:
     """What runs there serves on, until Kubernetes takes it out of its Service; then it is fenced, not stopped."""
     host, before, fences = live.host(), live.identity(), len(live.fences())

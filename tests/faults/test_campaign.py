@@ -10,7 +10,7 @@ import pytest
 from hamgr_sandbox.campaign.__main__ import Results, run_campaign
 from hamgr_sandbox.campaign.applications import KeyValue
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.slow]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long]
 
 SEEDS = [4, 9]  # a crashed host and the power switch; a leader that is frozen past its lease in the middle of a fence
 

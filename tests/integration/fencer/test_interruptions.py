@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from fixtures.fence_world import MemoryRecords, World, furnish_richly, wipe
+from fixtures.long import long_but
 from fixtures.mortality import SCENARIOS, Fate, Kubelet, MortalKube, MortalRecords, PowerSwitch, Scenario, audit
 
 from hamgr.fencer.deps import FencerDeps
@@ -94,7 +95,7 @@ def stage(world: World, kubelet: Kubelet, tmp_path: Path) -> DemoCluster:
     return DemoCluster(world, kubelet, tmp_path / "switch")
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", long_but(SCENARIOS, "volume", "node"))
 def test_death_at_every_point_of_a_level(stage: DemoCluster, name: str, record_property: Any) -> None:
     _, points = stage.life(SCENARIOS[name], [])
     for at in range(1, points + 1):

@@ -18,7 +18,7 @@ from fixtures.waiting import wait_until
 
 from hamgr import __version__
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.slow, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(1500)]
 
 
 @pytest.fixture(scope="module")

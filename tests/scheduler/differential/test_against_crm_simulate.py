@@ -23,11 +23,12 @@ MAY_DIFFER = 1
 REMOTES_MAY_DIFFER = 0
 
 
-def test_generated_cibs_are_judged_alike() -> None:
+@pytest.mark.parametrize("examples", [EXAMPLES // 4, pytest.param(EXAMPLES, marks=pytest.mark.long)])
+def test_generated_cibs_are_judged_alike(examples: int) -> None:
     differing: list[str] = []
 
     @settings(
-        max_examples=EXAMPLES,
+        max_examples=examples,
         derandomize=True,
         database=None,
         deadline=None,
@@ -46,7 +47,7 @@ def test_generated_cibs_are_judged_alike() -> None:
         path = Path("build", "scheduler-differences", "test.xml")
         path.parent.mkdir(parents=True, exist_ok=True)
         example = save_difference(differing[-1], path, budget_s=15)
-        pytest.fail(f"{len(differing)} of {EXAMPLES} differ (may: {MAY_DIFFER}), for example\n{example}")
+        pytest.fail(f"{len(differing)} of {examples} differ (may: {MAY_DIFFER}), for example\n{example}")
 
 
 def test_generated_cibs_ask_something() -> None:
