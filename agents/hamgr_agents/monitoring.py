@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import AILING
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import POD, Obj, uid_of
 from hamgr.kube.pods import Judgment, PodState, back_off_s
@@ -55,13 +56,14 @@ class Answer:
 @dataclass(frozen=True, slots=True)
 class _Trouble:
     """Since when a pod has it, and when that was seen last, in monotonic seconds. hangs: as in `Answer`. back_off_s:
-    for how long its kubelet has waited in between."""
+    for how long its kubelet has waited in between. given_up: for crashing; that holds until it is well."""
 
     uid: str
     since: float
     seen_at: float
     hangs: bool = False
     back_off_s: float = 0.0
+    given_up: bool = False
 
 
 class Patience:
@@ -133,10 +135,11 @@ class Patience:
             if judged.state is PodState.CRASHING:
                 if now - self._crashed.get(ctx.name, float("-inf")) >= _CRASHES_APART_S:
                     self._crashed[ctx.name] = now
-                    self._troubles[key] = known
-                    return ActionResult(Ocf.ERR_GENERIC, answer.trouble)
+                    known = replace(known, given_up=True)
                 known = replace(known, back_off_s=max(known.back_off_s, back_off_s(pod)))
             self._troubles[key] = known
+        if known.given_up:
+            return ActionResult(Ocf.ERR_GENERIC, answer.trouble)
         grace += known.back_off_s  # also when it is over: the application has just been started again
         lasted = now - known.since
         if judged.state not in (PodState.READY, PodState.CUT_OFF):  # by a report that may be from before an outage
@@ -145,7 +148,8 @@ class Patience:
             )
         if lasted < grace:
             why = f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)"
-            return ActionResult(Ocf.OK, why, heard=answer.heard, waiting=not ctx.interval_ms)
+            told = {f"{AILING}{ctx.name}": answer.trouble} if ctx.interval_ms else {}
+            return ActionResult(Ocf.OK, why, told, heard=answer.heard, waiting=not ctx.interval_ms)
         why = f"{answer.trouble}; this has lasted longer than {grace:g} s"
         return ActionResult(Ocf.ERR_GENERIC, why, heard=answer.heard)
 

@@ -18,7 +18,7 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import UNPROBED
+from hamgr.executor.sets import AILING, UNPROBED
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
@@ -582,7 +582,8 @@ class PodAgent(Agent):
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
-        return replace(self._patience.judge(ctx, pod, judged, answer), attributes=attributes)
+        result = self._patience.judge(ctx, pod, judged, answer)
+        return replace(result, attributes={**attributes, f"{AILING}{ctx.name}": None, **result.attributes})
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""

@@ -16,6 +16,7 @@ from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
 
 __all__ = [
+    "AILING",
     "ALONE",
     "PREFIXES",
     "PROMOTED",
@@ -59,7 +60,9 @@ UNPROBED = "unprobed-"
 """Prefix of an attribute of any instance that says why its monitor would not notice a disk that hangs: a warning."""
 UNTENDED = "untended-"
 """Prefix of an attribute of a promoted instance that says why its agent cannot look after it: critical."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNTENDED)
+AILING = "ailing-"
+"""Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNTENDED, AILING)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

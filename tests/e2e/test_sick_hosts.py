@@ -187,6 +187,7 @@ def test_a_container_that_crashes_again_is_taken_over_by_the_standby_once(live: 
     assert live.hamgr("cleanup").returncode == 0
     live.await_whole()
     assert len(live.fences()) == fences
+    assert not [name for node in live.sandbox.node_names for name in live.attributes(node) if "ailing" in name]
 
 
 def test_a_full_disk_stops_an_application_and_moves_nothing(live: LiveCluster) -> None:

@@ -30,7 +30,7 @@ from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import PREFIXES, SAVED, SEED, is_in_step, without_attributes
+from hamgr.executor.sets import AILING, PREFIXES, SAVED, SEED, is_in_step, without_attributes
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
@@ -240,6 +240,7 @@ class OperationResults:
         if saved := new.get(f"{SAVED}{name}"):
             text = f"{name} on {result.op.node} had what the set went on without: {saved}"
             self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)
+        self._tell_ailing(result, before.attributes.get(f"{AILING}{name}"), state.attributes.get(f"{AILING}{name}"))
         if not history.is_outdated(state, name):  # else it is about to be started again, by such an order maybe
             if why := new.get(f"{SEED}{name}"):
                 seed_anew(self._parts, name, result.op.node, "hamgr", why)
@@ -249,6 +250,15 @@ class OperationResults:
         may_take_over = has_caught_up and any(rule.code == CORDONED for rule in self._cluster_state.rules)
         if may_take_over or any(not each.startswith(PREFIXES) for each in new):
             self._tell_scheduler(result, f"{result.op.name} has new attributes on {result.op.node}")
+
+    def _tell_ailing(self, result: OpResult, before: str | None, now: str | None) -> None:
+        """An outage that is waited out is no failure, and would be nowhere on record."""
+        node, name = result.op.node, result.op.name
+        if now and not before:
+            text = f"{name} on {node} does not serve, and is given time: {now}"
+            self._recorder.emit("ailing", text, level="warning", node=node, resource=name)
+        elif before and not now and result.rc in RUNS:
+            self._recorder.emit("recovered", f"{name} on {node} serves again", node=node, resource=name)
 
     def _tell_scheduler(self, result: OpResult, why: str) -> None:
         """At once; of a promotion that has succeeded, once its clients are sent on, where that is all that is left."""

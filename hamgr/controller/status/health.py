@@ -25,7 +25,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_kept_out
+from hamgr.executor.sets import AILING, ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_kept_out
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -195,7 +195,7 @@ _WARNED_OF = {
 }
 
 
-def _of_attributes(doc: StatusDoc) -> Iterator[Finding]:
+def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
     """What agents have said of the instances that run."""
     attributes = {node.name: node.attributes for node in doc.nodes}
     for leaf in doc.leaves():
@@ -204,6 +204,11 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding]:
             for prefix, (code, risk) in _WARNED_OF.items():
                 if why := said.get(f"{prefix}{leaf.id}") or said.get(f"{prefix}{base_of(leaf.id)}"):
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
+            if (why := said.get(f"{AILING}{leaf.id}")) and leaf.managed:  # in maintenance no monitor takes it back
+                text = f"{leaf.id} on {node} does not serve: {why}; it is given time to come back in place"
+                found = Finding("resource-ailing", text, resource=leaf.id, node=node)
+                is_copy = leaf.role == "Unpromoted"
+                yield found if is_copy else Lasting(replace(found, severity=CRITICAL), until_then=found)
 
 
 def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:

@@ -98,6 +98,20 @@ def test_a_probe_says_of_a_pod_that_is_given_time_that_it_does_not_serve_yet(wor
     assert not world.judge(pod()).waiting
 
 
+def test_a_monitor_tells_of_a_pod_that_is_given_time_in_words_that_stay_the_same(world: World) -> None:
+    """Its OK was all that anybody learned; and each new word would be a write to etcd."""
+    for _ in range(2):
+        monitor = replace(world.context(), interval_ms=1000)
+        result = world.patience.judge(monitor, pod(), judge_pod(pod()), Answer(trouble="it does not answer"))
+        assert (result.rc, result.attributes) == (Ocf.OK, {"ailing-db": "it does not answer"})
+        world.now += 1
+
+
+def test_a_pod_that_was_given_up_for_crashing_is_given_no_time_by_the_next_look(world: World) -> None:
+    assert [world.judge(crashing("10s")).rc for _ in range(2)] == [Ocf.ERR_GENERIC] * 2
+    assert world.judge(pod()).rc is Ocf.OK
+
+
 def test_a_report_from_before_an_outage_is_not_held_against_a_pod(world: World) -> None:
     """It may have been ready for long: its kubelet could not say so, and tries again each ten seconds."""
     unready = pod("False", "False")

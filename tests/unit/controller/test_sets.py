@@ -989,6 +989,16 @@ def test_the_role_leaves_a_cordoned_node_if_a_replica_is_in_step(state: str | No
     assert sorted(task for task in done if task not in ("monitor", "cancel")) == tasks
 
 
+@pytest.mark.parametrize(("then", "ends"), [(Ocf.OK, ["recovered"]), (Ocf.ERR_GENERIC, [])])
+def test_an_outage_that_is_waited_out_has_its_events(then: Ocf, ends: list[str]) -> None:
+    world = SetWorld.at_rest(TEXT)
+    monitor = next(op for op in world.executor.recurring() if op.resource == "db" and op.name != promoted_in(world))
+    for rc, why in ((Ocf.OK, "it is being restarted"), (Ocf.OK, "it is not ready yet"), (then, None)):
+        said = {f"ailing-{monitor.name}": why}
+        world.leader.operation_ended(OpResult(monitor, rc, ExecStatus.DONE, attributes=said))
+    assert [code for code, _ in world.told if code in ("ailing", "recovered")] == ["ailing", *ends]
+
+
 def test_what_an_instance_had_alone_is_an_event_once() -> None:
     world = SetWorld.at_rest(TEXT)
     monitor = next(op for op in world.executor.recurring() if op.resource == "db" and op.name != promoted_in(world))
