@@ -26,6 +26,7 @@ from hamgr_agents.replication.steps import (
     follow_nobody,
     open_for_writes,
     rescue,
+    set_history,
     stop_following,
     stop_receiving,
     why_unfit,
@@ -89,8 +90,8 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
                 _hear_all(group, master, look(session))
             if master == group.me and not accepted_by:
                 _compare(group, record, look(session))
-                if record.anew:  # on a snapshot of a replica, perhaps
-                    _apply_all(group, session, until)
+                if record.anew and (unapplied := _apply_all(group, session, until)):  # on a snapshot of a replica
+                    raise Refused(f"no set begins: {unapplied}. To do without that: {group.loss_order}")
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
             if last is None and master != group.me:
@@ -159,7 +160,10 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
 
 def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
     """Have the master on record take writes, the mark first: who has any of those writes has the mark too."""
-    if record.mark and record.lacks_mark(look(session).state):
+    if record.mark and record.lacks_mark((seen := look(session)).state):
+        if seen.is_unlogged():
+            stop_following(session)
+            set_history(session, seen.state)
         follow_nobody(session)  # first: with the mark, one that follows counts as replaced since
         write_mark(session, record.mark)
     open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
@@ -430,7 +434,7 @@ def _become_master(
         begin_history(session)
         seen = look(session)
     alone = f"{group.names[group.me]} has just been promoted"
-    at, disk = str(seen.written), group.disk(group.me)
+    at, disk = str(seen.applied if seen.is_unlogged() else seen.written), group.disk(group.me)
 
     def promoted(now: SetRecord) -> SetRecord:
         if group.me in now.unrelated:

@@ -37,7 +37,7 @@ def at_start(account: str) -> str:
     others = f"SELECT user, host FROM mysql.global_priv WHERE user REGEXP '^{_OF_A_SET}$' AND user <> '{own}'"
     drop = "EXECUTE IMMEDIATE CONCAT('DROP USER ', QUOTE(other.user), '@', QUOTE(other.host))"
     loop = f"DECLARE EXIT HANDLER FOR 1049, 1146 BEGIN END; FOR other IN ({others}) DO {drop}; END FOR;"
-    return f"{_SETTINGS}\nSET SESSION sql_log_bin = 0;\nBEGIN NOT ATOMIC {loop} END;"
+    return f"{_SETTINGS}\nSET SESSION sql_log_bin = 0, SESSION sql_mode = '';\nBEGIN NOT ATOMIC {loop} END;"
 
 
 DURABLE = (

@@ -115,13 +115,18 @@ def follow(session: Session, source: Source) -> None:
 
 def _run_synced(session: Session, statement: str) -> None:
     """And have master.info and relay-log.info synced when it writes them: without them a server finds no relay log
-    after a power failure. To leave that on would cost two more syncs for each event, so it is all one statement, which
-    no change of the leader cuts short."""
+    after a power failure. To leave that on would cost two more syncs for each event."""
     before = session.rows("SELECT @@sync_master_info, @@sync_relay_log_info")[0]
     sync = "SET GLOBAL sync_master_info = {}, GLOBAL sync_relay_log_info = {};"
     on, back = sync.format(1, 1), sync.format(*map(int, before))
     on_error = f"DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN {back} RESIGNAL; END;"
-    session.run(f"BEGIN NOT ATOMIC {on_error} {on} EXECUTE IMMEDIATE %s; {back} END", statement)
+    _run_as_one(session, f"{on_error} {on} EXECUTE IMMEDIATE %s; {back}", statement)
+
+
+def _run_as_one(session: Session, statements: str, *values: object) -> None:
+    """The gate is asked once for all of them: a leader that is replaced meanwhile does not stop in between."""
+    session.rows("SET SESSION sql_mode = ''")  # with ORACLE the syntax is another one
+    session.run(f"BEGIN NOT ATOMIC {statements} END", *values)
 
 
 def apply_without_waiting(session: Session) -> None:
@@ -184,7 +189,7 @@ def set_history(session: Session, state: Writers) -> None:
     ordered = sorted(state.last.items(), key=lambda each: each[1])  # of a domain, the last one is its position
     gtids = ",".join(f"{domain}-{server}-{sequence}" for (domain, server), sequence in ordered)
     _count_as_applied(session)  # or its position would be nowhere between these two, which no other leader could finish
-    session.run("BEGIN NOT ATOMIC EXECUTE IMMEDIATE 'RESET MASTER'; SET GLOBAL gtid_binlog_state = %s; END", gtids)
+    _run_as_one(session, "EXECUTE IMMEDIATE 'RESET MASTER'; SET GLOBAL gtid_binlog_state = %s;", gtids)
 
 
 def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Collection[str] = ()) -> None:
@@ -336,7 +341,7 @@ def _kill(session: Session, numbers: Collection[int], how: str = "SOFT") -> None
     if numbers:  # in one statement: writes wait meanwhile, and the gate is asked for each
         ends = "".join(f"KILL {how} CONNECTION {number}; " for number in numbers)
         gone = f"DECLARE CONTINUE HANDLER FOR {_NO_SUCH_THREAD} BEGIN END; "
-        session.run(f"BEGIN NOT ATOMIC {gone}{ends}END")
+        _run_as_one(session, f"{gone}{ends}")
 
 
 def read_certificates(session: Session) -> None:
@@ -492,10 +497,25 @@ def _events_in(session: Session, file: str) -> Iterator[tuple[int, str, str]]:
                 raise _Unreadable(absent=absent and not seen) from error
             most //= 2
             continue
+        if not (page or seen or _has_relay_log(session)):
+            raise _Unreadable(absent=False)
         yield from ((int(offset), str(kind), str(info)) for _, offset, kind, _, _, info in page)
         if len(page) < most:
             return
         start, seen = int(page[-1][1]), 1  # where the next one begins is not told
+
+
+def _has_relay_log(session: Session) -> bool:
+    """A server that could not open its relay log at its start takes any name for that of an empty one."""
+    import pymysql
+
+    try:
+        session.rows("SHOW RELAYLOG EVENTS IN 'none' LIMIT 1")
+    except pymysql.MySQLError as error:
+        if is_silence(error):
+            raise
+        return True
+    return False
 
 
 def _quoted(name: object) -> str:

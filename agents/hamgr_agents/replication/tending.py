@@ -320,8 +320,10 @@ def tend_replica(group: Group, since: Since) -> State:
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
     apart = _apart(record, group.me, seen, master)
-    # Of a restored backup the position may be that of long ago: a master's does not move.
-    if master.written and not (apart or seen.written or (seen.applied and seen.replication is not None)):
+    is_unknown = master.written and not (seen.written or seen.is_unlogged())
+    if is_unknown and not record.has_had_a_part(group.me):  # a restored backup, which may be the right data
+        apart = apart or seen.state
+    if is_unknown and not apart:
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     if apart and record.is_guess and master.read_only:  # it may be the real master
@@ -484,8 +486,8 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
         if _apart(record, group.me, seen := look(session), master):
             raise NotYet("it has diverged from the master")
     passed = master.state.up_to(seen.kept())
-    is_unlogged = seen.applied and not seen.written  # it was a replica before hamgr, without log_slave_updates
-    if is_unlogged or (now is None and passed.beyond(seen.state)):  # a copy knows only what its donor has told
+    is_new = now is None or not record.has_had_a_part(group.me)  # a copy knows only what it was told of earlier writers
+    if seen.is_unlogged() or (is_new and passed.beyond(seen.state)):
         set_history(session, seen.state.joined(passed))
     forgotten = "" if whole else f"{group.names[group.me]} has just been started"
 

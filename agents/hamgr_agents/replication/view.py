@@ -61,6 +61,11 @@ class Seen:
         """What it would have if it were promoted this moment: what it has applied, or written itself."""
         return highest((self.written, self.applied))
 
+    def is_unlogged(self) -> bool:
+        """Whether it was a replica before hamgr, without log_slave_updates: its binary log does not tell what it has.
+        One that follows nobody may have written since, and be restored from a backup, which has no binary log."""
+        return bool(self.applied) and not self.written and self.replication is not None
+
     def filters(self) -> tuple[str, ...]:
         """As `Replication.filters`."""
         return () if self.replication is None else self.replication.filters

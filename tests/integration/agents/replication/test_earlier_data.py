@@ -14,6 +14,7 @@ from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion
 from hamgr_agents.replication.gtid import new_mark
+from hamgr_agents.replication.promotion import Refused
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
 Databases = Callable[[int], list[Database]]
@@ -45,9 +46,9 @@ def begin_anew(made: ReplicatedSet) -> None:
     made.databases[0].start()
 
 
-@pytest.mark.parametrize("masters", ["older", "empty"])
+@pytest.mark.parametrize(("masters", "of"), [("older", 1), ("empty", 1), ("older", 0)])
 def test_a_backup_that_is_newer_than_the_master_is_kept_out_until_an_order_goes_back_to_it(
-    databases: Databases, installed: Path, masters: str
+    databases: Databases, installed: Path, masters: str, of: int
 ) -> None:
     """It has no binary log. It was given the master's mark, and the next failover lost what was written since."""
     made = started(databases, 2)
@@ -55,7 +56,7 @@ def test_a_backup_that_is_newer_than_the_master_is_kept_out_until_an_order_goes_
     first.take_snapshot()
     write(first, range(100, 110))
     wait_until(lambda: 109 in second.ids())
-    restore(second, backup(second))
+    restore(second, backup(made.databases[of]))
     restore(first, first.home / "snapshot" if masters == "older" else installed)
     begin_anew(made)
     made.promote(0)
@@ -103,15 +104,38 @@ def test_a_set_begins_anew_on_a_snapshot_of_a_replica_with_all_that_it_had_recei
     assert not made.look(0).read_only
 
 
-def adopted_pair(databases: Databases, *, master: int, log_slave_updates: bool) -> ReplicatedSet:
-    """A master and its replica as they ran before hamgr, which has started db:0."""
+def test_a_set_begins_anew_on_a_broken_replica_only_by_an_order_that_tells_the_loss(databases: Databases) -> None:
+    made = started(databases, 2)
+    first, second = made.databases
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    first.sql("SET sql_log_bin = 0", "INSERT INTO app.t VALUES (1, 9)")
+    write(second, range(1, 6))
+    for each in made.databases:
+        each.kill()
+    made.shared.value["master"] = 0
+    begin_anew(made)
+    with pytest.raises(Refused, match=r"no set begins: what it had received is not applied: .*Duplicate.*accept-loss"):
+        made.promote(0)
+    assert "what it has not applied" in made.promote(0, accepted_by="anna").lost
+
+
+def adopted_pair(databases: Databases, *arguments: str, master: int, earlier_writer: bool = True) -> ReplicatedSet:
+    """A master and its replica as they ran before hamgr, which has started db:0. earlier_writer: the replica was made
+    of a backup, and before that the master had another server_id."""
     made = ReplicatedSet(databases(2), copies=False, gone={1})
     old, replica = made.databases[master], made.databases[1 - master]
     for each, server in ((old, 100), (replica, 101)):
         each.kill()
-        each.start(f"--server-id={server}", f"--log-slave-updates={int(log_slave_updates)}")
+        each.start(f"--server-id={server}", *arguments)
         each.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
     old.sql("SET sql_log_bin = 0", "CREATE USER repl IDENTIFIED BY 'r'", "GRANT REPLICATION SLAVE ON *.* TO repl")
+    if earlier_writer:
+        old.sql("SET server_id = 99", "INSERT INTO app.t VALUES (90, 1)")
+        write(old, range(91, 92))
+        replica.sql("SET sql_log_bin = 0", "INSERT INTO app.t VALUES (90, 1), (91, 1)")
+        replica.sql("SET GLOBAL gtid_slave_pos = '0-100-2'")
     to = f"MASTER_HOST='127.0.0.1', MASTER_PORT={old.port}, MASTER_USER='repl', MASTER_PASSWORD='r'"
     replica.sql(f"CHANGE MASTER TO {to}, MASTER_USE_GTID=slave_pos", "START SLAVE")
     write(old, range(1, 6))
@@ -122,8 +146,10 @@ def adopted_pair(databases: Databases, *, master: int, log_slave_updates: bool) 
     return made
 
 
-def test_an_adopted_pair_that_did_not_log_what_it_applied_survives_its_first_switchover(databases: Databases) -> None:
-    made = adopted_pair(databases, master=0, log_slave_updates=False)
+@pytest.mark.parametrize("argument", ["--log-slave-updates=0", "--log-slave-updates=1"])
+def test_an_adopted_pair_survives_its_first_switchover(databases: Databases, argument: str) -> None:
+    """The old master was kept out, for transactions that the replica had and did not know of."""
+    made = adopted_pair(databases, argument, master=0)
     first, second = made.databases
     made.promote(0)
     second.start()
@@ -136,11 +162,22 @@ def test_an_adopted_pair_that_did_not_log_what_it_applied_survives_its_first_swi
     assert first.ids() == second.ids()
 
 
+@pytest.mark.parametrize("argument", ["--log-slave-updates=0", "--relay-log=mysqld-relay-bin"])
+def test_a_set_begins_on_the_replica_of_an_adopted_pair(databases: Databases, argument: str) -> None:
+    """With relay logs of another name its promotion never ended."""
+    made = adopted_pair(databases, argument, master=1, earlier_writer=False)
+    made.promote(0)
+    made.databases[1].start()
+    made.gone = set()
+    made.settle()
+    assert made.databases[0].ids() == made.databases[1].ids()
+
+
 @pytest.mark.parametrize("step", ["follow_nobody", "write_mark", "open_for_writes"])
 def test_the_first_promotion_of_a_former_replica_is_finished_by_the_next_leader(
     databases: Databases, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
-    made = adopted_pair(databases, master=1, log_slave_updates=True)
+    made = adopted_pair(databases, master=1)
     monkeypatch.setattr(promotion, step, Mock(side_effect=ConnectionError))
     with pytest.raises(ConnectionError):
         made.promote(0)

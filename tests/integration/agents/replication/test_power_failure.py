@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 from fixtures.databases import Database, needs_mariadb, stop_all
-from fixtures.replicated_set import ReplicatedSet
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication.steps import NotYet
 from hamgr_sandbox.disks import DiskStore
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")]
@@ -44,3 +46,32 @@ def test_a_replica_that_has_just_begun_to_follow_finds_what_it_has_acknowledged(
         assert replica.ids() == set(range(5))
     finally:
         stop_all([replica])
+
+
+@pytest.mark.parametrize("master", ["comes back", "is lost"])
+def test_a_replica_that_cannot_open_its_relay_log_says_so(
+    databases: Callable[[int], list[Database]], master: str
+) -> None:
+    """Its relay-log.info was not synced after a rotation, and names a file that is purged. Its server then answers
+    for any file that it is empty, and the promotion read on for ever."""
+    made = started(databases, 2)
+    first, second = made.databases
+    info = (second.data / "relay-log.info").read_bytes()
+    for number in range(3):
+        second.sql("FLUSH NO_WRITE_TO_BINLOG RELAY LOGS")
+        first.sql(f"INSERT INTO app.t VALUES ({number}, 0)")
+    wait_until(lambda: 2 in second.ids())
+    for each in made.databases:
+        each.kill()
+    (second.data / "relay-log.info").write_bytes(info)
+    second.start()
+    made.gone = {0}
+    with pytest.raises(NotYet, match=r"cannot be read to its end .* the master's disk is awaited"):
+        made.promote(1)
+    if master == "is lost":
+        assert made.promote(1, accepted_by="anna").lost
+    else:
+        first.start()
+        made.gone = set()
+        made.promote(0)
+        made.settle()

@@ -727,6 +727,23 @@ def test_the_set_goes_on_without_a_master_that_clone_max_no_longer_has(databases
     assert writer.acknowledged <= made.databases[0].ids()
 
 
+def test_servers_that_speak_oracles_sql_switch_over_and_fail_over(databases: Databases) -> None:
+    made = ReplicatedSet(databases(2))
+    for each in made.databases:
+        each.kill()
+        each.start("--sql-mode=ORACLE")
+    made.promote(0)
+    made.settle()
+    with made.databases[0].session():
+        made.demote(0)
+    made.promote(1)
+    made.settle()
+    made.databases[1].kill()
+    made.gone = {1}
+    assert "it has all that was acknowledged" in made.promote(0).reason
+    assert "SQL syntax" not in made.databases[0].log  # of its init file
+
+
 def test_a_master_says_why_it_is_alone_now(databases: Databases) -> None:
     """A day after a failover it still said that it had just been promoted."""
     made = started(databases, 2)
