@@ -42,11 +42,10 @@ def test_etcd_away_for_longer_than_every_lease(live, how):
             live.sandbox.start("etcd")
         else:
             live.sandbox.thaw("etcd")
-        live.wait(lambda: live.leader())
+        live.wait(lambda: live.status().token > token)  # the old leader's key and status outlast the outage a while
         live.await_whole()
     assert live.identity() == identity
     assert len(live.fences()) == fences
-    assert live.store.get("leader").create_revision >= token
 
 
 def test_a_leader_stopped_past_its_lease_changes_nothing_when_it_goes_on(live):
