@@ -202,13 +202,18 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
         for node in leaf.nodes:
             said = attributes.get(node, {})
             for prefix, (code, risk) in _WARNED_OF.items():
-                if why := said.get(f"{prefix}{leaf.id}") or said.get(f"{prefix}{base_of(leaf.id)}"):
+                if why := _said_of(leaf, prefix, said):
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
-            if (why := said.get(f"{AILING}{leaf.id}")) and leaf.managed:  # in maintenance no monitor takes it back
+            if (why := _said_of(leaf, AILING, said)) and leaf.managed:  # in maintenance no monitor takes it back
                 text = f"{leaf.id} on {node} does not serve: {why}; it is given time to come back in place"
                 found = Finding("resource-ailing", text, resource=leaf.id, node=node)
                 is_copy = leaf.role == "Unpromoted"
                 yield found if is_copy else Lasting(replace(found, severity=CRITICAL), until_then=found)
+
+
+def _said_of(leaf: ResourceStatus, prefix: str, attributes: Mapping[str, str]) -> str | None:
+    """The agent of an anonymous clone knows its instances without their numbers."""
+    return attributes.get(f"{prefix}{leaf.id}") or attributes.get(f"{prefix}{base_of(leaf.id)}")
 
 
 def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:

@@ -185,8 +185,10 @@ def test_what_may_lose_acknowledged_writes_is_a_warning() -> None:
     assert (finding.severity, finding.text) == (WARNING, "db on n1 may lose acknowledged writes: set sync_binlog to 1")
 
 
-def test_what_is_given_time_does_not_serve() -> None:
-    ailing = replace(WELL, nodes=(replace(N1, attributes={"ailing-db": "pod db-n1 keeps crashing"}), N2))
+@pytest.mark.parametrize("instance", ["db", "db:0"])
+def test_what_is_given_time_does_not_serve(instance: str) -> None:
+    nodes = (replace(N1, attributes={"ailing-db": "pod db-n1 keeps crashing"}), N2)
+    ailing = replace(WELL, nodes=nodes, resources=(replace(DB, id=instance),))
     patience = Patience()
     told = [[(f.code, f.severity) for f in patience.settle(assess(ailing, Insight()), now)] for now in (0.0, 60.0)]
     assert told == [[("resource-ailing", WARNING)], [("resource-ailing", CRITICAL)]]
