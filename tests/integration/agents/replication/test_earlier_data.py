@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
-from fixtures.databases import Database, needs_mariadb
+from fixtures.databases import Database, needs_mariadb, write
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion
@@ -18,10 +18,6 @@ from hamgr_agents.replication.promotion import Refused
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
 Databases = Callable[[int], list[Database]]
-
-
-def write(database: Database, numbers: range) -> None:
-    database.sql(*(f"INSERT INTO app.t VALUES ({number}, 1)" for number in numbers))
 
 
 def backup(of: Database) -> Path:
@@ -37,6 +33,15 @@ def restore(database: Database, saved: Path) -> None:
     database.kill()
     shutil.rmtree(database.data)
     shutil.copytree(saved, database.data)
+
+
+def switched_over(databases: Databases) -> ReplicatedSet:
+    """A pair of which db:0 is the replica."""
+    made = started(databases, 2)
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    return made
 
 
 def begin_anew(made: ReplicatedSet) -> None:
@@ -85,11 +90,8 @@ def test_a_backup_of_the_master_does_not_follow_from_where_that_was_promoted(dat
 
 def test_a_set_begins_anew_on_a_snapshot_of_a_replica_with_all_that_it_had_received(databases: Databases) -> None:
     """It was never promoted: the record was taken to be older than its servers."""
-    made = started(databases, 2)
+    made = switched_over(databases)
     first, second = made.databases
-    made.demote(0)
-    made.promote(1)
-    made.settle()
     first.sql("STOP SLAVE SQL_THREAD")
     write(second, range(1, 4))
     first.take_snapshot()
@@ -105,11 +107,8 @@ def test_a_set_begins_anew_on_a_snapshot_of_a_replica_with_all_that_it_had_recei
 
 
 def test_a_set_begins_anew_on_a_broken_replica_only_by_an_order_that_tells_the_loss(databases: Databases) -> None:
-    made = started(databases, 2)
+    made = switched_over(databases)
     first, second = made.databases
-    made.demote(0)
-    made.promote(1)
-    made.settle()
     first.sql("SET sql_log_bin = 0", "INSERT INTO app.t VALUES (1, 9)")
     write(second, range(1, 6))
     for each in made.databases:

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pymysql
 import pytest
-from fixtures.databases import Database, needs_mariadb
+from fixtures.databases import Database, needs_mariadb, write
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion, tending
@@ -18,10 +18,6 @@ from hamgr_agents.replication.tending import tend_master
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
-
-
-def write(database: Database, numbers: range) -> None:
-    database.sql(*(f"INSERT INTO app.t VALUES ({number}, 1)" for number in numbers))
 
 
 def on_a_snapshot(databases: Databases, count: int = 2) -> ReplicatedSet:
