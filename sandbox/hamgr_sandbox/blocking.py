@@ -1,6 +1,6 @@
 """The API server for code that is not asyncio and asks again and again: the demo, benchmarks, tests.
 
-A connection for each request costs twenty times what the request does, and that is taken from what is being measured.
+A connection for each request costs a kubeconfig and a TLS handshake, and that is taken from what is being measured.
 """
 
 from __future__ import annotations
