@@ -91,10 +91,11 @@ class Writers:
         return Writers({who: min(sequence, until.get(who[0], sequence)) for who, sequence in self.last.items()})
 
     def _until_marks(self, other: Writers) -> dict[int, int]:
-        """By domain, the last sequence number before the first mark of ``other`` that is not here."""
+        """By domain, the last sequence number before the first mark of ``other`` that is not here, or not at that
+        place: a master whose disk was set back writes its mark again."""
         found: dict[int, int] = {}
         for (domain, server), at in other.last.items():
-            if is_mark(server) and not self.has_of(server):
+            if is_mark(server) and self.last.get((domain, server)) != at:
                 found[domain] = min(at - 1, found.get(domain, at))
         return found
 

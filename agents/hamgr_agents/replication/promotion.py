@@ -59,10 +59,12 @@ class StillApplying(Refused):
 
 @dataclass(frozen=True, slots=True)
 class Promoted:
-    """What came of it. lost: what an operator had accepted to lose; empty: nothing."""
+    """What came of it. lost: what an operator had accepted to lose; empty: nothing. has_all: the record proves that
+    it has all that was acknowledged."""
 
     reason: str
     lost: str = ""
+    has_all: bool = False
 
 
 def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool = True) -> Promoted:
@@ -72,7 +74,12 @@ def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool 
     set is started before its first promotion has ended. Raises Refused, and what sessions raise.
     """
     record = group.record()
-    master, patient = record.master, patient or bool(accepted_by)
+    done = _promote(group, record, until, accepted_by, patient=patient or bool(accepted_by))
+    return replace(done, has_all=not (accepted_by or record.master is None or record.anew or record.is_guess))
+
+
+def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *, patient: bool) -> Promoted:
+    master = record.master
     if master is not None and not group.has_its_disk(record, master):
         record, master, patient = replace(record, master=_FORMER), None, True
     _end_late_sessions(group, [number for number in group.others() if number != master])
@@ -161,9 +168,9 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
 def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
     """Have the master on record take writes, the mark first: who has any of those writes has the mark too."""
     if record.mark and record.lacks_mark((seen := look(session)).state):
-        if seen.is_unlogged():
+        if seen.is_unlogged() or (seen.unlogged and seen.written):  # or a replica would follow across the gap
             stop_following(session)
-            set_history(session, seen.state)
+            set_history(session, seen.state.joined(seen.unlogged))
         follow_nobody(session)  # first: with the mark, one that follows counts as replaced since
         write_mark(session, record.mark)
     open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
@@ -183,6 +190,9 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
             raise Refused(f"{told}: {group.name(number)} takes writes", number)
         if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
+    if not own.written and record.disks.keys() - {group.me}:
+        why = "it has no binary log any more, as when a backup was restored, and another instance may have more"
+        raise Refused(f"{group.names[group.me]} is not promoted: {why}. To go on with its data: {group.loss_order}")
     has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
     if record.is_outdated(master_follows=own.replication is not None) and not has_not_begun:
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
@@ -434,7 +444,7 @@ def _become_master(
         begin_history(session)
         seen = look(session)
     alone = f"{group.names[group.me]} has just been promoted"
-    at, disk = str(seen.applied if seen.is_unlogged() else seen.written), group.disk(group.me)
+    at, disk = str(seen.kept() if seen.is_unlogged() else seen.written), group.disk(group.me)
 
     def promoted(now: SetRecord) -> SetRecord:
         if group.me in now.unrelated:

@@ -92,8 +92,11 @@ def judge(
         if own.state.has_parted(heard[better].state):  # it has not more then, whatever its numbers
             told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
             return Refuse(f"{told}. Name the node of that one; once it is promoted, an order goes back", better)
-        told = f"{own.name} lacks {_transactions(lacking)}: promoting {heard[better].name} instead"
-        return Refuse(told, better, has_more=_is_ahead_of(heard[better], own))
+        has_more, other = _is_ahead_of(heard[better], own), heard[better].name
+        then = (
+            f"promoting {other} instead" if has_more or not accepted_by else f"name the node of {other}, which has them"
+        )
+        return Refuse(f"{own.name} lacks {_transactions(lacking)}: {then}", better, has_more=has_more)
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
             return Promote(f"promoted {own.name}: nothing is on record, so the set begins with its data")

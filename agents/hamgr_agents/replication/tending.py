@@ -323,7 +323,9 @@ def tend_replica(group: Group, since: Since) -> State:
     is_unknown = master.written and not (seen.written or seen.is_unlogged())
     if is_unknown and not record.has_had_a_part(group.me):  # a restored backup, which may be the right data
         apart = apart or seen.state
-    if is_unknown and not apart:
+    if is_unknown and (not apart or record.has_had_a_part(group.me)) and group.me not in record.unrelated:
+        if not master.read_only:
+            _disarm(group, record, seen)
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     if apart and record.is_guess and master.read_only:  # it may be the real master

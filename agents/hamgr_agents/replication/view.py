@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, position, writers
@@ -51,6 +51,7 @@ class Seen:
     without_space: bool  # whether a commit waits for space on the disk: the server looks for some once a minute
     acknowledges: bool  # whether its receiving thread acknowledges
     replication: Replication | None
+    unlogged: Writers = field(default_factory=Writers)  # of gtid_slave_pos, what its binary log knows nothing of
 
     def has(self) -> Position:
         """Everything that is applied here, or received and waiting for that. Of one that follows, what it has written
@@ -64,7 +65,7 @@ class Seen:
     def is_unlogged(self) -> bool:
         """Whether it was a replica before hamgr, without log_slave_updates: its binary log does not tell what it has.
         One that follows nobody may have written since, and be restored from a backup, which has no binary log."""
-        return bool(self.applied) and not self.written and self.replication is not None
+        return bool(self.unlogged) and self.replication is not None
 
     def filters(self) -> tuple[str, ...]:
         """As `Replication.filters`."""
@@ -111,17 +112,20 @@ def look(session: Session) -> Seen:
     read_only, server_id, written, applied, state, waits, oldest_ms, starving = session.rows(_LOOK)[0]
     follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
+    logged = writers(_text(state))
+    unlogged = writers(_text(applied)).beyond(logged)
     return Seen(
         read_only=bool(int(read_only)),
         server_id=int(server_id),
         written=position(_text(written)),
         applied=position(_text(applied)),
-        state=writers(_text(state)) or writers(_text(applied)),  # a restored backup has no binary log
+        state=logged.joined(unlogged) if follows or not logged else logged,  # a restored backup has no binary log
         waits=bool(int(waits)),
         waits_s=float(oldest_ms or 0) / 1000,
         without_space=bool(int(starving)),
         acknowledges=[_text(value) for _, value in acknowledges] == ["ON"],
         replication=follows,
+        unlogged=unlogged,
     )
 
 

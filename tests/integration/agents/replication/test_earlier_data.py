@@ -183,3 +183,100 @@ def test_the_first_promotion_of_a_former_replica_is_finished_by_the_next_leader(
     monkeypatch.undo()
     made.promote(0)
     assert not made.look(0).read_only
+
+
+def without_logged_updates(made: ReplicatedSet) -> None:
+    """Run the servers as somebody did before hamgr."""
+    for each in made.databases:
+        each.kill()
+        each.start(f"--server-id={100 + each.number}", "--log-slave-updates=0")
+        each.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0")
+        each.sql("SET sql_log_bin = 0", "CREATE USER repl IDENTIFIED BY 'r'", "GRANT REPLICATION SLAVE ON *.* TO repl")
+
+
+def replicate(master: Database, rows: range, *replicas: Database) -> None:
+    master.sql("STOP SLAVE", "RESET SLAVE ALL")
+    to = f"MASTER_HOST='127.0.0.1', MASTER_PORT={master.port}, MASTER_USER='repl', MASTER_PASSWORD='r'"
+    for replica in replicas:
+        replica.sql(f"CHANGE MASTER TO {to}, MASTER_USE_GTID=current_pos", "START SLAVE")
+    write(master, rows)
+    wait_until(lambda: all(rows[-1] in replica.ids() for replica in replicas))
+
+
+def adopt(made: ReplicatedSet) -> None:
+    """db:0 is promoted, then db:1 is started."""
+    for each in made.databases:
+        each.kill()
+    made.databases[0].start()
+    made.promote(0)
+    made.databases[1].start()
+    made.gone = made.gone - {1}
+
+
+@pytest.mark.parametrize("last", [0, pytest.param(1, marks=pytest.mark.long)])
+def test_a_pair_is_adopted_that_was_switched_over_without_logged_updates(databases: Databases, last: int) -> None:
+    """Each binary log has what its server has written itself, and so each seemed to have another history."""
+    made = ReplicatedSet(databases(2), copies=False, gone={1})
+    new, old = made.databases[last], made.databases[1 - last]
+    without_logged_updates(made)
+    replicate(old, range(1, 4), new)
+    replicate(new, range(4, 7), old)
+    adopt(made)
+    made.settle()
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    write(made.databases[1], range(7, 8))
+    wait_until(lambda: new.ids() == old.ids() == set(range(1, 8)))
+
+
+def test_no_replica_follows_across_a_gap_in_the_binary_log_of_the_first_master(databases: Databases) -> None:
+    """It was armed without those rows, and promoted as one that has all that was acknowledged."""
+    made = ReplicatedSet(databases(3), copies=False, gone={1, 2})
+    first, second, third = made.databases
+    without_logged_updates(made)
+    replicate(first, range(1, 4), second, third)
+    replicate(third, range(4, 7), first)
+    adopt(made)
+    write(first, range(10, 12))
+    made.tend(1)
+    wait_until(lambda: made.look(1).replication.io == "No")
+    assert second.ids() == {1, 2, 3}
+    assert made.tend(0).alone
+
+
+def test_a_backup_that_is_kept_out_is_not_awaited_in_a_failover(databases: Databases) -> None:
+    made = started(databases, 3)
+    first, second, third = made.databases
+    write(first, range(1, 10))
+    wait_until(lambda: 9 in third.ids())
+    restore(third, backup(third))
+    third.start()
+    assert "kept out: its data are no copy" in made.tend(2).told
+    wait_until(lambda: not made.tend(0).alone)
+    first.kill()
+    made.gone = {0}
+    made.promote(1)
+    assert second.ids() == set(range(1, 10))
+
+
+def test_a_backup_on_the_disk_of_the_master_takes_an_order(databases: Databases) -> None:
+    """It wrote its mark again, so that the replica joined with other rows, and was promoted without the new ones."""
+    made = started(databases, 2)
+    first, second = made.databases
+    write(first, range(1, 10))
+    wait_until(lambda: 9 in second.ids())
+    saved = backup(second)
+    write(first, range(10, 15))
+    second.kill()
+    restore(first, saved)
+    first.start()
+    made.gone = {1}
+    with pytest.raises(Refused, match=r"it has no binary log any more.*accept-loss"):
+        made.promote(0)
+    assert made.promote(0, accepted_by="anna").lost
+    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
+    write(first, range(100, 130))
+    second.start()
+    made.gone = set()
+    assert "kept out" in made.tend(1).told

@@ -110,6 +110,12 @@ def test_extra_transactions_are_found_by_who_wrote_them() -> None:
     assert not writers("0-1-10,0-2-14").beyond(new)
 
 
+def test_the_same_mark_at_another_place_is_of_another_history() -> None:
+    """A master whose disk was set back to before its mark writes that again."""
+    assert writers(f"0-{MARK}-2,0-1-16").has_parted(writers(f"0-{MARK}-12,0-1-42"))
+    assert not writers(f"0-{MARK}-2,0-1-16").has_parted(writers(f"0-{MARK}-2,0-1-42"))
+
+
 def test_a_replaced_master_is_on_record_until_it_has_rejoined() -> None:
     record = PAIR.promoted(1, "new master", "0-0-7")
     assert (record.master, record.term, record.armed, record.replaced) == (1, 2, frozenset(), {0: "2@0-0-7"})
@@ -159,6 +165,12 @@ def test_an_order_does_not_pass_to_higher_numbers_of_another_history(applied: st
     judged = judge(SetRecord(0, 4, alone="it has just been promoted"), 2, heard, {0: "db:0"}, "anna")
     assert isinstance(judged, Refuse)
     assert (judged.better, judged.has_more) == (1, False)
+
+
+def test_nor_does_its_refusal_say_so() -> None:
+    heard = {1: of_history(1, f"0-1-1,0-{MARK}-2,0-1-4"), 2: replace(of_history(2, "0-1-1"), has=position("0-1-8"))}
+    judged = judge(SetRecord(0, 1, frozenset(heard)), 1, heard, {}, "anna")
+    assert judged == Refuse("db:1 lacks 4 transactions: name the node of db:2, which has them", 2)
 
 
 def test_a_replica_that_has_not_come_to_the_mark_yet_is_of_the_same_history() -> None:
