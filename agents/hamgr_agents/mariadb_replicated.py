@@ -666,7 +666,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             if why := self._why_locked_out(ctx, error):
                 return waiting(f"{ctx.instance} is not promoted: {why}")
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
-        return ActionResult(Ocf.OK, done.reason, attributes=_attributes(ctx, _MASTER, "", "yes"), heard=True)
+        return ActionResult(Ocf.OK, done.reason, _attributes(ctx, _MASTER, "", "yes"), heard=True, has_all=done.has_all)
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""

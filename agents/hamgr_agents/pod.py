@@ -17,7 +17,7 @@ from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
+from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.executor.sets import AILING, UNPROBED
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
@@ -578,12 +578,15 @@ class PodAgent(Agent):
         if not ctx.interval_ms and self._has_come_alive_outdated(ctx, pod):
             why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
             return ActionResult(Ocf.ERR_GENERIC, why)
-        answer = self.ask(ctx, pod) if judged.state in (PodState.READY, PodState.CUT_OFF) else Answer()
+        is_up = judged.state in (PodState.READY, PodState.CUT_OFF)
+        answer = self.ask(ctx, pod) if is_up else Answer()
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
         result = self._patience.judge(ctx, pod, judged, answer)
-        return replace(result, attributes={**attributes, f"{AILING}{ctx.name}": None, **result.attributes})
+        if result.rc not in RUNS or (is_up and not answer.trouble):
+            attributes[f"{AILING}{ctx.name}"] = None
+        return replace(result, attributes={**attributes, **result.attributes})
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""

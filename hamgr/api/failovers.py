@@ -7,20 +7,18 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from hamgr.api.events import Event
-from hamgr.api.incidents import interrupts
-
-_BRINGS = ("start", "promote")
+from hamgr.api.incidents import ends_promoted, interrupts
 
 
 @dataclass(frozen=True, slots=True)
 class Failover:
     """resource: the whole (a group, a clone); parts: its primitives that came along; source: where it was; empty: not
-    known. last: which part starts last, and on which node."""
+    known. last: which part starts last, or is promoted, on which node, and which of the two."""
 
     resource: str
     parts: tuple[str, ...] = ()
     source: str = ""
-    last: tuple[str, str] = ("", "")
+    last: tuple[str, str, str] = ("", "", "")
 
 
 class Failovers:
@@ -43,9 +41,9 @@ class Failovers:
                 self._fenced.clear()
             case "decision":
                 self._decided(event)
-            case "operation" if event.level == "info" and event.data.get("task") in _BRINGS:
+            case "operation" if event.level == "info":
                 for failover in self._expected.values():
-                    if failover.last == (event.resource, event.node):
+                    if failover.last == (event.resource, event.node, event.data.get("task")):
                         return self._expected.pop(failover.resource)
         return None
 
@@ -56,14 +54,15 @@ class Failovers:
             self._lost.add(event.node)  # by the word of a leader before this one, perhaps
             return
         whole, dest = decision.get("whole"), decision.get("dest")
-        if whole is None or not dest:
+        if whole is None or not dest or (decision.get("copies") and not ends_promoted(decision)):
             return
         known = self._expected.get(whole)
         if known is None and self._is_one(decision):
             known = Failover(str(whole), source=self._source(decision))
         if known is not None:
             parts = tuple(dict.fromkeys((*known.parts, event.resource)))
-            self._expected[str(whole)] = replace(known, parts=parts, last=(event.resource, str(dest)))
+            task = "promote" if decision.get("copies") else "start"
+            self._expected[str(whole)] = replace(known, parts=parts, last=(event.resource, str(dest), task))
 
     def _is_one(self, decision: Mapping[str, Any]) -> bool:
         action, source = decision.get("action"), decision.get("source")

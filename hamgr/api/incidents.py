@@ -14,7 +14,7 @@ from hamgr.api.status import FenceStatus
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
 _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning of another story, if of any
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
-_TOLD |= {"operation", "fence", "fencing_held"}
+_TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _STOPS = ("stop", "demote")
 _SYNCED = "What an application had synced to its disk before it acknowledged it is there."
@@ -64,6 +64,16 @@ class _Story:
         return [noted for noted in self.of("operation") if noted.event.level != "info"]
 
     @property
+    def ailing(self) -> list[_Noted]:
+        """What has ceased to serve and was given time, though no other instance serves in its place."""
+        return [noted for noted in self.of("ailing") if _is_ailing(noted.event)]
+
+    @property
+    def is_unasked(self) -> bool:
+        """Whether something has gone wrong by itself."""
+        return bool(self.lost or self.ailing) or any(noted.task == "monitor" for noted in self.failures)
+
+    @property
     def decisions(self) -> list[Decision]:
         return [_decision(noted.event) for noted in self.of("decision")]
 
@@ -72,7 +82,7 @@ class _Story:
         """The first event that shows that something is disturbed; None: nothing is."""
         for noted in self.noted:
             event = noted.event
-            if event.code == "decision" and interrupts(_decision(event)):
+            if (event.code == "decision" and interrupts(_decision(event))) or _is_ailing(event):
                 return noted
             if event.code == "fence" or (event.code in ("node", "operation") and event.level != "info"):
                 return noted
@@ -115,18 +125,44 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
     for fence in fences:
         if fence.started_at and (story := _story_at(stories, seconds(fence.started_at))):
             story.fences.append(fence)
-    return stories
+    return _joined(stories)
+
+
+def _joined(stories: Sequence[_Story]) -> list[_Story]:
+    """What comes next of something that is still down belongs to that outage, however much later."""
+    joined: list[_Story] = []
+    down: list[set[str]] = []  # of each of those
+    for story in stories:
+        about = {name for _, _, event in story.noted for name in (event.resource, event.data.get("whole"))}
+        at = next((at for at, names in enumerate(down) if names & about), len(joined))
+        if at == len(joined):
+            joined.append(_Story())
+            down.append(set())
+        joined[at].noted += story.noted
+        joined[at].fences += story.fences
+        down[at] = _still_down(joined[at])
+    return joined
+
+
+def _still_down(story: _Story) -> set[str]:
+    """The names by which later events tell of what does not serve at its end, and should."""
+    wholes = {outage.resource for outage in _outages(story) if not (outage.until or outage.meant)}
+    return wholes | {noted.event.resource for noted in story.ailing if noted.event.data["whole"] in wholes}
+
+
+def _is_ailing(event: Event) -> bool:
+    return event.code == "ailing" and "whole" in event.data and _is_the_only_one(event.data)
 
 
 def _is_fault(event: Event) -> bool:
     """Whether a node was lost, or a monitor has found something wrong."""
     by_monitor = event.code == "operation" and event.data.get("task") == "monitor"
-    return (event.code == "node" or by_monitor) and event.level != "info"
+    return ((event.code == "node" or by_monitor) and event.level != "info") or _is_ailing(event)
 
 
 def _was_planned_and_is_over(story: _Story) -> bool:
     """Whether all that it has interrupted was meant to be, and serves again or is not to: a fault is another story."""
-    if story.lost or story.failures or any(story.of("fence")):
+    if story.lost or story.failures or story.ailing or any(story.of("fence")):
         return False
     outages = list(_outages(story))
     return bool(outages) and all(outage.until or outage.meant for outage in outages)
@@ -155,8 +191,19 @@ def stops(decision: Decision) -> bool:
 
 
 def interrupts(decision: Decision) -> bool:
-    """Whether something that served does not, for a while: of a clone only the promoted instance is the only one."""
-    return stops(decision) and (not decision.get("copies") or decision.get("role") == "Promoted")
+    """Whether something that served does not, for a while."""
+    return stops(decision) and _is_the_only_one(decision)
+
+
+def _is_the_only_one(facts: Mapping[str, Any]) -> bool:
+    """Of a clone only the promoted instance is."""
+    return not facts.get("copies") or facts.get("role") == "Promoted"
+
+
+def ends_promoted(decision: Decision) -> bool:
+    """Whether an instance of a clone is to be promoted, or to stay so."""
+    role = decision.get("next_role", decision.get("role"))
+    return decision.get("action") == "promote" or (bool(decision.get("dest")) and role == "Promoted")
 
 
 # --- telling one -------------------------------------------------------------------------------------------------
@@ -169,15 +216,15 @@ def _told(story: _Story, first: _Noted) -> Incident:
     began = min([first.at, *orders[-1:], *heard, *(seconds(outage.since) for outage in outages)])
     steps = sorted(step for step in _steps(story) if step.at >= began - 0.001)
     data, certain = _data(story, outages)
-    unasked = story.lost or any(noted.task == "monitor" for noted in story.failures)
+    nodes = (noted.event.node for noted in (*story.ailing, *story.failures))
     pending = any(fence.outcome == "pending" for fence in story.fences)
     return Incident(
         id=first.number,
         began=text_of(began),
         ended=text_of(steps[-1].at),
         cause=_cause(story, first),
-        ordered=not unasked,
-        nodes=tuple(dict.fromkeys([*story.lost, *(one.event.node for one in story.failures if one.event.node)])),
+        ordered=not story.is_unasked,
+        nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
         outages=outages,
         steps=tuple(Step(text_of(s.at), round(s.at - began, 3), s.kind, s.text, s.who) for s in steps),
         data=data,
@@ -189,9 +236,8 @@ def _told(story: _Story, first: _Noted) -> Incident:
 def _cause(story: _Story, first: _Noted) -> str:
     if story.lost:
         return f"{'nodes' if len(story.lost) > 1 else 'node'} {' and '.join(story.lost)} fell silent"
-    for noted in story.failures:
-        if noted.task == "monitor":
-            return noted.event.text
+    if faults := [*story.ailing, *(noted for noted in story.failures if noted.task == "monitor")]:
+        return min(faults, key=lambda noted: noted.number).event.text
     for noted in story.of("order"):
         if noted.at <= first.at:
             return noted.event.text
@@ -205,31 +251,50 @@ def _cause(story: _Story, first: _Noted) -> str:
 
 def _outages(story: _Story) -> Iterator[Outage]:
     """One for each resource (a group, a clone's promoted instance) that was interrupted."""
-    wholes: dict[str, list[Decision]] = {}
+    wholes: dict[str, list[Decision]] = {noted.event.data["whole"]: [] for noted in story.ailing}
     for decision in story.decisions:
         if "whole" in decision:
             wholes.setdefault(decision["whole"], []).append(decision)
     for whole, decisions in wholes.items():
-        if interrupted := [decision for decision in decisions if interrupts(decision)]:
-            yield _outage(story, whole, decisions, interrupted)
+        if (outage := _outage(story, whole, decisions)) is not None:
+            yield outage
 
 
-def _outage(story: _Story, whole: str, decisions: list[Decision], interrupted: list[Decision]) -> Outage:
-    since, by, served = _since(story, interrupted, {decision["resource"] for decision in decisions})
-    last = {decision["resource"]: decision for decision in decisions}.values()
+def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | None:
+    interrupted = [decision for decision in decisions if interrupts(decision)]
+    ailing = {noted.event.resource for noted in story.ailing if noted.event.data["whole"] == whole}
+    if not interrupted and not ailing:
+        return None
+    copies = any(decision.get("copies") for decision in interrupted)
+    parts = {decision["resource"] for decision in (interrupted if copies else decisions)} | ailing
+    known = _since(story, interrupted, parts)
+    if not known and all(decision["action"] == "demote" for decision in interrupted):
+        return None  # it has refused, or was not asked yet
+    since, by, served = min(known, default=(story.noted[0].at, "this began", False))
     latest = {decision["resource"]: decision for decision in story.decisions}  # renamed ones are stopped by themselves
-    up = [one for one in last if one.get("dest") and latest[one["resource"]].get("dest")]
-    if any(one.get("copies") for one in decisions):  # it serves again once one of them is promoted
-        up = [one for one in up if one.get("next_role", one.get("role")) == "Promoted"]
-    wanted = {one["resource"] for one in up}
-    until = _until(story, since, wanted)
+    last = [one for one in {one["resource"]: one for one in decisions}.values() if latest[one["resource"]].get("dest")]
+    if copies:
+        wanted = {decision["resource"] for decision in last if ends_promoted(decision)}
+        until = _promoted_at(story, since, {decision["resource"] for decision in decisions})
+    else:
+        wanted = {decision["resource"] for decision in last if decision.get("dest")} if interrupted else ailing
+        until = _until(story, since, wanted)
     if until is None:
-        return Outage(whole, text_of(since), by, meant=not wanted, served=served)
+        meant = not wanted and not _was_struck(story, interrupted, parts)
+        return Outage(whole, text_of(since), by, meant=meant, served=served)
     return Outage(whole, text_of(since), by, text_of(until), round(until - since, 3), served=served)
 
 
-def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> tuple[float, str, bool]:
-    """When an outage began, how that is known, and as `Outage.served`."""
+def _was_struck(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> bool:
+    """Whether it, its node or what it needs has failed: what is only stopped then has found no other place."""
+    if story.is_unasked and not any(story.of("order")):
+        return True
+    has_failed = any(noted.event.resource in parts for noted in story.failures if noted.task not in _STOPS)
+    return has_failed or any(decision.get("source") in story.lost for decision in interrupted)
+
+
+def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> list[tuple[float, str, bool]]:
+    """For each sign of an outage: when it began by that, how that is known, and as `Outage.served`."""
     sources = {str(decision.get("source", "")) for decision in interrupted}
     known: list[tuple[float, str, bool]] = []
     for source in sorted(sources & story.lost.keys()):
@@ -237,20 +302,20 @@ def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> t
         heard = noted.event.data.get("heard_at")
         noticed = (noted.at, f"{source} was noticed to be lost", False)
         known.append((heard, f"{source} was last heard", True) if heard else noticed)
-    for noted in story.of("operation"):
+    for noted in story.of("operation", "ailing"):
         if noted.event.resource in parts:
             known += _seen_to_end(noted)
     for fence in story.fences:
         if fence.target in sources or any(f"/{part}-{source}" in fence.target for part in parts for source in sources):
             known.append((seconds(fence.started_at), f"{fence.target} was being fenced", True))
-    return min(known, default=(story.noted[0].at, "this began", False))
+    return known
 
 
 def _seen_to_end(noted: _Noted) -> Iterator[tuple[float, str, bool]]:
     """When an instance still ran, by an operation that found it otherwise or ended it."""
     name, began = noted.event.resource, noted.at - noted.event.data.get("took_ms", 0) / 1000
     before = noted.event.data.get("before_at")
-    if noted.task == "monitor":
+    if noted.event.code == "ailing" or (noted.task == "monitor" and noted.event.level != "info"):
         failed = (began, f"the monitor of {name} failed", False)
         yield (before, f"{name} was last seen to run", True) if before else failed
     elif noted.task in _STOPS:
@@ -258,17 +323,42 @@ def _seen_to_end(noted: _Noted) -> Iterator[tuple[float, str, bool]]:
 
 
 def _until(story: _Story, since: float, wanted: set[str]) -> float | None:
-    """When the last of what had to start again had started; None: it has not."""
+    """When the last of what had to start again had started, or had come back by itself; None: it has not."""
     waiting, until = set(wanted), None
-    for noted in story.of("operation"):
-        if noted.event.resource not in wanted or noted.at < since:
-            continue
-        if noted.task in _STOPS or noted.event.level != "info":
-            waiting.add(noted.event.resource)
-        else:
+    for noted, serves in _turns(story, since, wanted):
+        if serves:
             waiting.discard(noted.event.resource)
             until = noted.at
+        else:
+            waiting.add(noted.event.resource)
     return until if wanted and not waiting else None
+
+
+def _promoted_at(story: _Story, since: float, instances: set[str]) -> float | None:
+    """Since when one of a clone's instances is promoted again; None: none is."""
+    promoted, until = "", None
+    for noted, serves in _turns(story, since, instances):
+        is_back = noted.event.code == "recovered" and noted.event.resource == promoted
+        if serves and (noted.task == "promote" or is_back):
+            promoted, until = noted.event.resource, noted.at
+        elif not serves and noted.event.resource == promoted:
+            until = None
+    return until
+
+
+def _turns(story: _Story, since: float, parts: set[str]) -> Iterator[tuple[_Noted, bool]]:
+    """The events by which one of these has begun to serve (True), or has ceased to."""
+    lost: set[str] = set()
+    for noted in story.noted:
+        event = noted.event
+        if event.code == "node":
+            (lost.add if event.level == "warning" else lost.discard)(event.node)
+        if event.resource not in parts or noted.at < since:
+            continue
+        if event.code in ("operation", "ailing", "recovered") and noted.task != "notify":
+            yield noted, event.level == "info" and noted.task not in _STOPS
+        elif event.code == "decision" and event.data.get("source") in lost:
+            yield noted, False
 
 
 # --- step by step ------------------------------------------------------------------------------------------------
@@ -295,6 +385,12 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, "leader", event.text)
             case "operation":
                 yield _Happened(at, _kind_of(noted), event.text)
+            case "ailing":
+                yield _Happened(at, "noticed", event.text)
+            case "recovered":
+                yield _Happened(at, "application", event.text)
+            case "refused" | "waiting":
+                yield _Happened(at, event.code, event.text)
             case "fencing_held":
                 yield _Happened(at, "fence", event.text)
             case "transition_ended" if noted is ends[-1]:
@@ -358,9 +454,25 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
         if fence.level == "manual":
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
             return f"{text}, no acknowledged write can have been lost. {_SYNCED}", False
-    if any(decision.get("copies") and interrupts(decision) for decision in story.decisions):
-        return "A replica was promoted: the events of the set say whether it had all that was acknowledged.", False
+    if sets := {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}:
+        return _data_of_sets(story, sets, outages)
+    if not story.fences and not any(map(interrupts, story.decisions)):
+        return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
     why = "the old instance had ended before the next one began"
     if proved:
         why = f"the disk was given to nobody else before {' and '.join(proved)} had provably stopped writing"
     return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
+
+
+def _data_of_sets(story: _Story, sets: set[str], outages: Sequence[Outage]) -> tuple[str, bool]:
+    """As `_data`, where promoted instances were interrupted: by what the agents have said of their promotions."""
+    if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
+        return f"Not known yet: nothing of {' and '.join(down)} is promoted.", False
+    instances = {decision["resource"] for decision in story.decisions if decision.get("whole") in sets}
+    done = (noted for noted in story.of("operation") if noted.task == "promote" and noted.event.level == "info")
+    promotions = [noted.event for noted in done if noted.event.resource in instances]
+    if doubts := [event.text for event in promotions if not event.data.get("has_all")]:
+        return f"Acknowledged writes may be missing: {'; '.join(doubts)}.", False
+    if not promotions:
+        return f"No acknowledged write can have been lost: no other instance was promoted. {_SYNCED}", True
+    return f"No acknowledged write was lost: {'; '.join(event.text.partition(': ')[2] for event in promotions)}.", True

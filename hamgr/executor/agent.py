@@ -39,6 +39,7 @@ class ActionResult:
     scheduler is asked again, at once when the attributes say something new (such as a promotion score). Of a probe that
     says OK: the instance is there and does not serve yet; if its start was interrupted, that is made again.
     ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event.
+    ``has_all``: of a promotion: the instance is known to have all writes that were acknowledged.
     """
 
     rc: Ocf
@@ -47,6 +48,7 @@ class ActionResult:
     heard: bool = False
     waiting: bool = False
     acted: bool = False
+    has_all: bool = False
 
 
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false

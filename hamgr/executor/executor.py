@@ -653,6 +653,7 @@ class Executor:
                 attributes=result.attributes,
                 waiting=result.waiting,
                 acted=result.acted,
+                has_all=result.has_all,
                 before_at=run.before_at,
             )
             try:

@@ -61,3 +61,4 @@ class OpResult:
     waiting: bool = False  # as in `ActionResult`
     before_at: float = 0.0  # of a monitor that has news: when the last run began that still said as before; 0: none did
     acted: bool = False  # as in `ActionResult`
+    has_all: bool = False  # the same

@@ -29,7 +29,7 @@ def render_events(events: Sequence[Event], zone: tzinfo | None = None) -> Iterat
         yield from (render_event(event, zone) for event in events[at : at + length])
         at += length * times
         if times > 1:
-            what = "the same" if length == 1 else f"the same {length}"
+            what = "the same" if length == 1 else f"the same {length} events"
             yield f"{' ' * 25}... {what} {times - 1} more times, the last at {day_and_time(events[at - 1].at, zone)}"
 
 

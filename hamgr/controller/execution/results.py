@@ -22,6 +22,7 @@ from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.transition.clients_first import is_left_to_clients
+from hamgr.controller.transition.decisions import part_of
 from hamgr.controller.transition.disk_order import holder, holds_disk
 from hamgr.controller.transition.followers import by_its_start
 from hamgr.controller.transition.last_start import found
@@ -256,7 +257,9 @@ class OperationResults:
         node, name = result.op.node, result.op.name
         if now and not before:
             text = f"{name} on {node} does not serve, and is given time: {now}"
-            self._recorder.emit("ailing", text, level="warning", node=node, resource=name)
+            told = {**part_of(self._cluster.cib(), name), "before_at": round(result.before_at, 3)}
+            told |= {"role": "Promoted"} if result.rc is Ocf.RUNNING_PROMOTED else {}
+            self._recorder.emit("ailing", text, level="warning", node=node, resource=name, **told)
         elif before and not now and result.rc in RUNS:
             self._recorder.emit("recovered", f"{name} on {node} serves again", node=node, resource=name)
 

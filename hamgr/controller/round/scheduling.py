@@ -29,8 +29,10 @@ from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.controller.transition.staying import staying
 from hamgr.scheduler import schedule
-from hamgr.scheduler.transition import GraphAction, Transition
+from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.scheduler.unpack.status import read_options
+
+_ONCE_MORE = "what was refused may be possible now"
 
 log = structlog.get_logger(__name__)
 
@@ -66,6 +68,7 @@ class Scheduling:
         self._is_first = not parts.cluster_state.transitions  # nobody has led this cluster to anything yet
         self._asked_at = float("-inf")
         self._recheck_s = 0.0  # what the options said when the scheduler was asked last
+        self._decided: tuple[SummaryLine, ...] = ()  # in the last transition
 
     def is_due(self) -> bool:
         """Whether the scheduler has to be asked now."""
@@ -76,7 +79,7 @@ class Scheduling:
             return False
         waited_s = self._parts.clock() - self._asked_at
         if self._refusals.take_due():
-            self._transitions.ask_again("what was refused may be possible now")
+            self._transitions.ask_again(_ONCE_MORE)
         return self._transitions.wanted or (self._recheck_s > 0 and waited_s >= self._recheck_s)
 
     def is_overdue(self, run: TransitionRun) -> bool:
@@ -207,7 +210,9 @@ class Scheduling:
             return None
         if then:
             self._transitions.ask_again(then)
-        number = self._cluster_state.next_transition()
+        if why == _ONCE_MORE and walked.summary == self._decided:
+            self._recorder.hold_back()
+        number, self._decided = self._cluster_state.next_transition(), walked.summary
         self._recorder.emit("transition", f"transition {number}: {why}", number=number)
         for line in walked.summary:
             told = facts(line, self._cluster.cib())

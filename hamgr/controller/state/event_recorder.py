@@ -28,6 +28,7 @@ class EventRecorder:
         self._journal = journal
         self._events = events
         self._now = now
+        self._held: list[Event] | None = None  # of a transition that is tried again; None: there is none
         kept = [] if events is None else events.take_over()
         self._before = {event.text for value in kept if (event := Event.from_value(value)).level == "warning"}
 
@@ -39,12 +40,27 @@ class EventRecorder:
         self, code: str, text: str, *, level: str = "info", node: str = "", resource: str = "", **data: Any
     ) -> None:
         """Tell one thing: a code with its data for programs, a sentence for people."""
-        text = READ.masked(text)
-        getattr(log, level)(code, text=text, **_given(node=node, resource=resource), **data)
+        at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        event = Event(at, code, READ.masked(text), level, node, resource, data)
+        if self._held is not None and _is_routine(event):
+            self._held = None if code == "transition_ended" else [*self._held, event]
+            return
+        held, self._held = self._held or [], None
+        for each in (*held, event):
+            self._write(each)
+
+    def hold_back(self) -> None:
+        """The next transition is the last one over again: it is told only if something else is before it has ended.
+
+        A refused promotion is tried every two seconds, and would drive its own cause out of the log within minutes."""
+        self._held = []
+
+    def _write(self, event: Event) -> None:
+        where = _given(node=event.node, resource=event.resource)
+        getattr(log, event.level)(event.code, text=event.text, **where, **event.data)
         if self._events is None:
             return
-        at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        puts, deletes = self._events.stage(Event(at, code, text, level, node, resource, data).to_value())
+        puts, deletes = self._events.stage(event.to_value())
         for key, value in puts.items():
             self._journal.put(key, value)
         for key in deletes:
@@ -69,7 +85,7 @@ class EventRecorder:
                 rc=int(result.rc),
                 took_ms=result.exec_ms,
                 **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
-                **_given(before_at=round(result.before_at, 3)),
+                **_given(before_at=round(result.before_at, 3), has_all=result.has_all),
             )
         else:
             log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)
@@ -89,6 +105,12 @@ class EventRecorder:
         told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
         told |= {"by_level": shown.level, "executed_by": shown.executed_by, **_given(error=shown.error)}
         self.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)
+
+
+def _is_routine(event: Event) -> bool:
+    """Whether a transition tells it even when nothing comes of it."""
+    is_notice = event.code == "operation" and event.data.get("task") == "notify" and event.level == "info"
+    return is_notice or event.code in ("transition", "decision", "transition_ended")
 
 
 def _given(**values: Any) -> dict[str, Any]:

@@ -323,6 +323,9 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     asked = _asked_for(top, root, insight.accounts.get(root.id)) or _serves_disabled(down, doc, insight)
     if asked:
         return Finding("resource-disabled", f"{what} is stopped: {asked}", resource=top.id)
+    if clone := _awaited_promotion(down, doc, insight):
+        text = f"{what} is down: it waits until an instance of {clone} is promoted"
+        return Finding("resource-down", text, CRITICAL, resource=top.id)
     missing = insight.waiting.get(root.id)
     why = f"{root.id} waits: {missing}" if missing else _why_down(root, insight.accounts.get(root.id), doc)
     moving = any(leaf.id in insight.under_way or leaf.pending for leaf in down)
@@ -340,6 +343,15 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
         ),
         until_then=Finding("resource-recovering", f"{what} is down: {doing}", resource=top.id),
     )
+
+
+def _awaited_promotion(down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> str:
+    """The clone that these are to run with, and of which nothing is promoted since that was refused; empty: none."""
+    nodes = (node for leaf in down if leaf.id in insight.accounts for node in insight.accounts[leaf.id].candidates)
+    needed = {step.data.get("primary") for node in nodes for step in node.steps if step.code == "with-primary"}
+    without = (top for top in doc.resources if top.promotable and not _has_promoted(top))
+    refused = (top.id for top in without if any(base_of(leaf.id) in insight.refused for leaf in primitives(top)))
+    return next((name for name in refused if name in needed), "")
 
 
 def _named(top: ResourceStatus, leaves: Iterable[ResourceStatus]) -> str:
@@ -485,7 +497,9 @@ def _of_what_runs(leaf: ResourceStatus, insight: Insight) -> Iterator[Finding | 
         )
         yield Finding("resource-blocked", f"{text}; mend it, then `hamgr cleanup {leaf.id}`", CRITICAL, leaf.id, where)
     elif leaf.failed:
-        left = "it is not managed; `hamgr manage` lets hamgr recover it" if not leaf.managed else "it is recovered"
+        left = (
+            "it is not managed; `hamgr manage` lets hamgr recover it" if not leaf.managed else "it is being recovered"
+        )
         found = Finding("resource-failed", f"{leaf.id} has failed on {where}: {left}", CRITICAL, leaf.id, where)
         is_cared_for = leaf.managed or leaf.id in insight.under_way or insight.deciding
         yield Lasting(found, until_then=replace(found, severity="warning")) if is_cared_for else found

@@ -31,15 +31,20 @@ def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
     dest = "" if line.action == "stop" else line.dest or line.node or line.source
     told = {
         "action": line.action,
-        "whole": line.resource if whole is None else whole.id,
+        **part_of(cib, line.resource),
         "source": source,
         "dest": dest,
         "role": line.role,
         "next_role": line.next_role,
         "blocked": line.blocked,
-        "copies": isinstance(whole, Clone),
     }
     return {name: value for name, value in told.items() if value}
+
+
+def part_of(cib: Cib, resource: str) -> dict[str, Any]:
+    """Of `facts`: whole and copies."""
+    whole = whole_of(cib, resource)
+    return {"whole": resource if whole is None else whole.id, "copies": isinstance(whole, Clone)}
 
 
 def _change(line: SummaryLine) -> str:

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.monitoring import Answer, Patience
+from hamgr_agents.pod import PodAgent
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
@@ -105,6 +106,22 @@ def test_a_monitor_tells_of_a_pod_that_is_given_time_in_words_that_stay_the_same
         result = world.patience.judge(monitor, pod(), judge_pod(pod()), Answer(trouble="it does not answer"))
         assert (result.rc, result.attributes) == (Ocf.OK, {"ailing-db": "it does not answer"})
         world.now += 1
+
+
+def test_it_is_not_taken_back_before_the_pod_serves_or_has_failed(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """That is told as `serves again`, and was after a probe, and when its disk was found full."""
+
+    def said(of: Any, interval_ms: int = 1000) -> Mapping[str, str | None]:
+        agent = PodAgent()
+        monkeypatch.setattr(agent, "_our_pod", lambda _ctx: of)
+        return agent.monitor(replace(world.context(), interval_ms=interval_ms)).attributes
+
+    assert said(pod()) == said(crashing("10s")) == {"ailing-db": None}
+    assert said(pod("False", "False"), interval_ms=0) == {}
+    world.host = HostView(disks={"pv-1": DiskView(10 * GIB, 0, full=True)})
+    assert said(pod("False", "False")) == {}
 
 
 def test_a_pod_that_was_given_up_for_crashing_is_given_no_time_by_the_next_look(world: World) -> None:

@@ -64,3 +64,17 @@ def test_a_replicated_set_fails_over_by_a_promotion() -> None:
     promoted = event("operation", "n2", "db:1", task="promote")
     assert failovers(LOST, NEW, FENCE, promote, promoted) == ["set from n1"]
     assert failovers(NEW, promote, promoted) == []  # a switchover, or its first start
+
+
+def test_a_set_has_not_failed_over_when_its_old_master_is_started_beside_a_refused_promotion() -> None:
+    of_set: dict[str, Any] = {"whole": "set", "copies": True}
+    promote = event("decision", "n2", "db:0", action="promote", source="n2", dest="n2", **of_set)
+    way: dict[str, Any] = {"source": "n1", "dest": "n3", "role": "Promoted", "next_role": "Unpromoted"}
+    old = [
+        event("decision", "n3", "db:1", action="move", **way, **of_set),
+        event("operation", "n3", "db:1", task="start"),
+    ]
+    assert failovers(LOST, NEW, FENCE, promote, *old) == []
+    again = event("decision", "n3", "db:1", action="promote", source="n3", dest="n3", **of_set)
+    promoted = event("operation", "n3", "db:1", task="promote")
+    assert failovers(LOST, NEW, FENCE, promote, *old, NEW, again, promoted) == ["set from n1"]

@@ -182,19 +182,119 @@ def test_what_interrupts_nobody_is_no_incident(more):
     assert incidents(log.events, []) == ()
 
 
-def test_a_promoted_instance_is_replaced_by_another():
+def of_set(log, at_s, name, action, source, dest="", role="Unpromoted", next_role=""):
+    told = {"source": source, "dest": dest, "role": role, "next_role": next_role}
+    log.add(at_s, "decision", "x", resource=name, whole="db-set", copies=True, action=action,
+            **{key: value for key, value in told.items() if value})  # fmt: skip
+
+
+def promoted(log, at_s, name, node, why, **more):
+    text = f"promote of {name} on {node} ok after 0.1 s: {why}"
+    log.add(at_s, "operation", text, node=node, resource=name, task="promote", **more)
+
+
+def a_master_is_lost(log):
+    log.add(11, "node", "node n1 fell silent", "warning", "n1", heard_at=NOON + 9, heard_by="x")
+    log.add(11, "transition", "transition 4: node n1 is lost")
+    of_set(log, 11, "db:0", "move", "n1", "n3", "Promoted", "Unpromoted")
+    of_set(log, 11, "db:1", "promote", "n2", "n2", next_role="Promoted")
+    return log
+
+
+@pytest.mark.parametrize(
+    ("more", "data"),
+    [
+        ({"has_all": True}, "No acknowledged write was lost: why."),
+        ({}, "Acknowledged writes may be missing: promote of"),
+    ],
+)
+def test_a_promoted_instance_is_replaced_by_another(more, data):
+    log = a_master_is_lost(Log())
+    promoted(log, 14, "db:1", "n2", "why", **more)
+    log.start(20, "db:0", "mariadb-replicated", "n3")
+    (one,) = incidents(log.events, [fence(11)])
+    assert [(outage.resource, outage.took_s) for outage in one.outages] == [("db-set", 5.0)]
+    assert one.data.startswith(data)
+    assert one.data_certain == bool(more)
+
+
+def test_a_set_is_down_from_the_loss_of_its_master_until_a_promotion_whatever_its_replicas_do():
+    log = Log()
+    log.add(5, "operation", "its pod is being deleted", "warning", "n2", "db:1", task="monitor", before_at=NOON + 4)
+    of_set(log, 5, "db:1", "recover", "n2", "n2")
+    a_master_is_lost(log).start(12, "db:1", "mariadb-replicated", "n2")
+    log.add(13, "refused", "the disk of db:0 is awaited", "warning", "n2", "db:1")
+    log.ended(13)
+    (one,) = incidents(log.events, [fence(11)])
+    assert told_outage(one.outages[0], UTC) == "db-set is DOWN since 12:00:09.000, when n1 was last heard"
+    assert (one.data, one.steps[-1].kind) == ("Not known yet: nothing of db-set is promoted.", "refused")
+    of_set(log, 600, "db:0", "promote", "n3", "n3", next_role="Promoted")
+    promoted(log, 601, "db:0", "n3", "db:0 goes on", has_all=True)
+    (one,) = incidents(log.events, [fence(11)])
+    assert (one.over, one.outages[0].took_s, one.data_certain) == (True, 592.0, True)
+
+
+def test_a_master_that_refuses_its_demotion_was_not_interrupted():
+    log = Log()
+    of_set(log, 0, "db:0", "demote", "n1", "n1", "Promoted", "Unpromoted")
+    of_set(log, 0, "db:1", "promote", "n2", "n2", next_role="Promoted")
+    log.add(1, "refused", "db:1 cannot take over", "warning", "n1", "db:0")
+    (one,) = incidents(log.events, [])
+    assert (one.over, one.outages) == (True, ())
+
+
+def test_what_finds_no_other_node_is_down_until_it_is_started_however_much_later():
     log = Log()
     log.add(11, "node", "node n1 fell silent", "warning", "n1", heard_at=NOON, heard_by="x")
-    log.add(11, "transition", "transition 4: node n1 is lost")
-    for name, way in (
-        ("db:0", {"action": "stop", "source": "n1", "role": "Promoted"}),
-        ("db:1", {"action": "promote", "source": "n2", "dest": "n2", "role": "Unpromoted", "next_role": "Promoted"}),
-    ):
-        log.add(11, "decision", "x", resource=name, whole="db-set", copies=True, **way)
-    log.start(14, "db:1", "mariadb-replicated", "n2", task="promote")
+    log.decide(11, "node n1 is lost", "stop", "n1")
+    log.ended(12)
     (one,) = incidents(log.events, [fence(11)])
-    assert [(outage.resource, outage.took_s) for outage in one.outages] == [("db-set", 14.0)]
-    assert not one.data_certain
+    assert (one.over, one.outages[0].meant) == (False, False)
+    log.add(300, "node", "node n2 fell silent", "warning", "n2")
+    log.decide(900, "node n1 is back", "start", dest="n1")
+    for name, agent in PARTS:
+        log.start(902, name, agent, "n1")
+    one, other = incidents(log.events, [fence(11)])
+    assert (one.over, one.outages[0].took_s, other.cause) == (True, 902.0, "node n2 fell silent")
+
+
+def test_what_is_lost_again_after_its_failover_is_down():
+    log = a_crash()
+    log.add(16, "node", "node n3 fell silent", "warning", "n3")
+    log.decide(16, "node n3 is lost", "move", "n3", "n2")
+    (one,) = incidents(log.events, [fence(11.02)])
+    assert not one.over
+
+
+def ailing(**facts):
+    log = Log()
+    log.add(5, "ailing", "mariadb on n1 does not serve", "warning", "n1", "mariadb", whole="database",
+            before_at=NOON + 4, **facts)  # fmt: skip
+    return log
+
+
+@pytest.mark.parametrize("facts", [{}, {"copies": True, "role": "Promoted"}])
+def test_an_outage_that_is_waited_out_is_an_incident(facts):
+    log = ailing(**facts)
+    assert not incidents(log.events, [])[0].over
+    log.add(45, "recovered", "mariadb on n1 serves again", node="n1", resource="mariadb")
+    (one,) = incidents(log.events, [])
+    assert (one.cause, one.ordered, one.over, one.data_certain) == ("mariadb on n1 does not serve", False, True, True)
+    assert [(outage.resource, outage.took_s) for outage in one.outages] == [("database", 41.0)]
+
+
+def test_it_is_none_where_another_instance_serves():
+    assert incidents(ailing(copies=True).events, []) == ()
+
+
+def test_the_time_that_it_was_given_counts_for_the_outage():
+    log = ailing()
+    log.add(25, "operation", "it has lasted", "warning", "n1", "mariadb", task="monitor", before_at=NOON + 24)
+    log.decide(25, "monitor of mariadb on n1 has failed", "recover", "n1", "n2")
+    for name, agent in PARTS:
+        log.start(27, name, agent, "n2")
+    (one,) = incidents(log.events, [])
+    assert [outage.took_s for outage in one.outages] == [23.0]
 
 
 def test_two_disturbances_with_rest_between_them_are_two():

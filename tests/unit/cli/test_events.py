@@ -30,7 +30,7 @@ def test_so_is_a_round_of_several_events():
     ]
     shown = lines([*rounds, at(30, "fence", "n1 fenced", level="warning")])
     assert [line[25:35] for line in shown] == ["transition", "fence     ", "... the sa", "fence     "]
-    assert "... the same 2 3 more times" in shown[2]
+    assert "... the same 2 events 3 more times" in shown[2]
     assert shown[3].endswith("WARNING n1 fenced")
 
 

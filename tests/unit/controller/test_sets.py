@@ -13,6 +13,7 @@ import pytest
 from fixtures.leader_world import ModelExecutor, World, published_by, reporter_of
 from hamgr_agents import mariadb_replicated
 from hamgr_agents.replication.gtid import position
+from hamgr_agents.replication.promotion import Promoted
 from hamgr_agents.replication.record import SetRecord
 from hamgr_agents.replication.recovery import Heard, judge
 
@@ -693,6 +694,41 @@ def test_a_master_whose_disk_would_be_brought_up_beside_a_replica_could_fail_ove
     assert findings_of(world) == []
 
 
+def refused_for_a_minute() -> World:
+    """A set of which nobody is promoted, and something that goes with its master."""
+    more = "  - {id: writes, agent: dummy}\nconstraints:\n"
+    more += "  - colocation: {resource: writes, with: set, with-role: Promoted}\n"
+    more += "  - order: {first: set, first-action: promote, then: writes, then-action: start}\n"
+    world = SetWorld(text=TEXT + more)
+    for _ in range(300):
+        world.advance()
+        for op in list(world.executor.in_flight):
+            refuse(world, op, "its disk is awaited") if op.task == "promote" else world.end(op)
+    return world
+
+
+def test_a_promotion_that_is_refused_again_and_again_is_told_once_and_then_its_success() -> None:
+    """Five events each two seconds drove all else out of the log within seven minutes, the cause as well."""
+    world = refused_for_a_minute()
+    codes = [code for code, _ in world.told]
+    assert codes[codes.index("refused") :].count("transition") <= 1
+    world.until(lambda: bool(world.ops("promote", "db:0")))
+    world.end(*world.ops("promote", "db:0"))
+    assert list(dict.fromkeys(code for code, _ in world.told[len(codes) :])) == ["transition", "decision", "operation"]
+
+
+def test_what_goes_with_the_master_is_not_said_to_be_started_meanwhile() -> None:
+    leadership = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1", fenced_txn=lambda puts: None)
+    world = refused_for_a_minute()
+    reporter, said = reporter_of(world, leadership), set()
+    for _ in range(20):
+        world.advance()
+        said |= {(each.severity, each.text) for each in published_by(reporter).found if each.resource == "writes"}
+        for op in world.ops("promote"):
+            refuse(world, op, "its disk is awaited")
+    assert said == {("critical", "writes is down: it waits until an instance of set is promoted")}
+
+
 def test_who_waits_for_an_order_does_while_the_promotion_that_it_has_asked_for_is_refused() -> None:
     """`enable --wait` said that all was done, and nothing took writes."""
     world = SetWorld(text=TEXT)
@@ -780,7 +816,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
     def promote(_group: None, _until: float, accepted_by: str, **_: object) -> object:
         """The servers' part: the master is gone, and who has more cannot be promoted."""
         heard = {1: Heard(op.name, position("0-1-5")), 2: Heard("another", position("0-1-8"), "it is broken")}
-        return judge(SetRecord(0, 1, frozenset(heard)), 1, heard, {}, accepted_by)
+        return Promoted(judge(SetRecord(0, 1, frozenset(heard)), 1, heard, {}, accepted_by).reason)
 
     world, agent = SetWorld.at_rest(TEXT), mariadb_replicated.ReplicatedMariaDbAgent()
     monkeypatch.setattr(mariadb_replicated, "promote", promote)
