@@ -74,7 +74,7 @@ def test_a_master_whose_disk_hangs_has_failed(
         assert (result.rc, result.heard) == (Ocf.FAILED_PROMOTED, True)
         assert "answers, but its disk does not" in result.reason
         assert agent.perform("demote", ctx).rc is Ocf.OK, "or it would keep its role, and never be stopped"
-        assert not made.look(0).read_only
+        assert made.databases[0].sql("SELECT @@read_only") == [(0,)]  # a whole look may wait for the disk
         disk.unstall("pvc-1")
         wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.RUNNING_PROMOTED)
 
