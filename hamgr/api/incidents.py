@@ -116,7 +116,7 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
             continue
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
-        struck = not busy and _is_fault(event) and stories and _was_planned_and_is_over(stories[-1])
+        struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
         if another or struck or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
@@ -160,9 +160,10 @@ def _is_fault(event: Event) -> bool:
     return ((event.code == "node" or by_monitor) and event.level != "info") or _is_ailing(event)
 
 
-def _was_planned_and_is_over(story: _Story) -> bool:
-    """Whether all that it has interrupted was meant to be, and serves again or is not to: a fault is another story."""
-    if story.lost or story.failures or story.ailing or any(story.of("fence")):
+def _is_over_before(story: _Story, fault: Event) -> bool:
+    """Whether all that it has interrupted serves again or is not to, so that a fault is another story. What a monitor
+    finds after a disturbance may have come of that."""
+    if fault.code == "operation" and (story.is_unasked or story.failures or any(story.of("fence"))):
         return False
     outages = list(_outages(story))
     return bool(outages) and all(outage.until or outage.meant for outage in outages)
@@ -238,9 +239,8 @@ def _cause(story: _Story, first: _Noted) -> str:
         return f"{'nodes' if len(story.lost) > 1 else 'node'} {' and '.join(story.lost)} fell silent"
     if faults := [*story.ailing, *(noted for noted in story.failures if noted.task == "monitor")]:
         return min(faults, key=lambda noted: noted.number).event.text
-    for noted in story.of("order"):
-        if noted.at <= first.at:
-            return noted.event.text
+    if orders := [noted for noted in story.of("order") if noted.at <= first.at]:
+        return orders[-1].event.text
     for noted in story.of("transition"):
         return noted.event.text.partition(": ")[2]
     return story.fences[0].reason if story.fences else first.event.text

@@ -22,6 +22,7 @@ from hamgr.api.status import (
     failing,
 )
 from hamgr.cib.instances import base_of
+from hamgr.cib.model import Colocation, Constraint
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.executor.ocf import Ocf
@@ -71,7 +72,7 @@ class Insight:
     transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
     primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
     primitive, what is missing outside for its start. held_up: by primitive, the action that is held up and keeps it
-    from starting. refused: by primitive, why its promotion was.
+    from starting. refused: by primitive, why its promotion was. constraints: those in force.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -82,6 +83,7 @@ class Insight:
     waiting: Mapping[str, str] = field(default_factory=dict)
     held_up: Mapping[str, str] = field(default_factory=dict)
     refused: Mapping[str, str] = field(default_factory=dict)
+    constraints: tuple[Constraint, ...] = ()
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -323,7 +325,7 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     asked = _asked_for(top, root, insight.accounts.get(root.id)) or _serves_disabled(down, doc, insight)
     if asked:
         return Finding("resource-disabled", f"{what} is stopped: {asked}", resource=top.id)
-    if clone := _awaited_promotion(down, doc, insight):
+    if clone := _awaited_promotion(top, doc, insight):
         text = f"{what} is down: it waits until an instance of {clone} is promoted"
         return Finding("resource-down", text, CRITICAL, resource=top.id)
     missing = insight.waiting.get(root.id)
@@ -345,13 +347,13 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     )
 
 
-def _awaited_promotion(down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> str:
-    """The clone that these are to run with, and of which nothing is promoted since that was refused; empty: none."""
-    nodes = (node for leaf in down if leaf.id in insight.accounts for node in insight.accounts[leaf.id].candidates)
-    needed = {step.data.get("primary") for node in nodes for step in node.steps if step.code == "with-primary"}
-    without = (top for top in doc.resources if top.promotable and not _has_promoted(top))
-    refused = (top.id for top in without if any(base_of(leaf.id) in insight.refused for leaf in primitives(top)))
-    return next((name for name in refused if name in needed), "")
+def _awaited_promotion(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> str:
+    """The clone with whose promoted instance it has to run, and whose promotion was refused; empty: none."""
+    names = {resource.id, *(base_of(leaf.id) for leaf in primitives(resource))}
+    own = (one for one in insight.constraints if isinstance(one, Colocation) and one.rsc in names)
+    needed = {one.with_rsc for one in own if one.with_rsc_role in ("Promoted", "Master") and one.score >= INFINITY}
+    without = (top for top in doc.resources if top.id in needed and not _has_promoted(top))
+    return next((top.id for top in without if any(base_of(one.id) in insight.refused for one in primitives(top))), "")
 
 
 def _named(top: ResourceStatus, leaves: Iterable[ResourceStatus]) -> str:

@@ -202,6 +202,7 @@ class Reporter:
             unwarmed=self._standbys(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
             refused=self._refusals.promotions,
+            constraints=() if cib is None else cib.constraints,
         )
         situation = self._outlook.situation() if self._outlook.is_complete else None
         return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight, situation)

@@ -9,12 +9,12 @@ in, transition out.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of, number_of
 from hamgr.controller.transition.graph import nearest
-from hamgr.scheduler.transition import GraphAction, Transition
+from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
 
 def promotions_first(transition: Transition, refused: Collection[str] = ()) -> Transition:
@@ -37,8 +37,18 @@ def promotions_first(transition: Transition, refused: Collection[str] = ()) -> T
         transition,
         actions=tuple(action for action in transition.actions if action.id not in begun),
         edges=tuple(edge for edge in transition.edges if edge[0] not in begun and edge[1] not in begun),
-        summary=tuple(line for line in transition.summary if line.task or line.resource not in put_off),
+        summary=tuple(_left_of(transition.summary, put_off)),
     )
+
+
+def _left_of(summary: Iterable[SummaryLine], put_off: Collection[str]) -> Iterator[SummaryLine]:
+    """What is not started again is stopped all the same."""
+    for line in summary:
+        if line.task or line.resource not in put_off:
+            yield line
+        elif line.action != "start":
+            source = line.source or line.node or line.dest
+            yield SummaryLine("stop", line.resource, node=source, role=line.role, source=source, blocked=line.blocked)
 
 
 def _apart(edges: Collection[tuple[int, int]], begun: Collection[int]) -> tuple[tuple[int, int], ...]:

@@ -134,6 +134,7 @@ def test_what_is_not_over_says_so():
 
 def test_an_order_is_told_as_one():
     log = Log()
+    log.add(-5, "order", "ann@desk ordered: cleanup", kind="cleanup", by="ann@desk")
     log.add(0, "order", "ann@desk ordered: standby node=n1 on=true", kind="standby", by="ann@desk")
     log.decide(0.1, "ann@desk asked for standby", "move", "n1", "n2")
     log.start(2, "clients", "service", "n1", 500, "stop")
@@ -258,8 +259,16 @@ def test_what_finds_no_other_node_is_down_until_it_is_started_however_much_later
     assert (one.over, one.outages[0].took_s, other.cause) == (True, 902.0, "node n2 fell silent")
 
 
-def test_what_is_lost_again_after_its_failover_is_down():
+def test_a_node_that_is_lost_right_after_a_failover_is_an_incident_of_its_own():
     log = a_crash()
+    log.add(16, "node", "node n3 fell silent", "warning", "n3")
+    log.decide(16, "node n3 is lost", "move", "n3", "n2")
+    assert [one.over for one in incidents(log.events, [fence(11.02)])] == [True, False]
+
+
+def test_what_is_lost_again_before_its_transition_has_ended_is_down():
+    log = a_crash()
+    del log.events[-1]
     log.add(16, "node", "node n3 fell silent", "warning", "n3")
     log.decide(16, "node n3 is lost", "move", "n3", "n2")
     (one,) = incidents(log.events, [fence(11.02)])

@@ -78,13 +78,14 @@ def test_a_promotion_waits_for_no_start_of_another_instance() -> None:
     start, monitor = action(1, "start", "db:0", "n3"), action(2, "monitor", "db:0", "n3", interval_ms=5)
     told = action(3, "notify", "db:1", "n2", meta={"notify_operation": "start"})
     promote, stop = action(4, "promote", "db:1", "n2"), action(5, "stop", "db:0", "n1")
-    lines = (SummaryLine("move", "db:0"), SummaryLine("promote", "db:1"))
+    moved = SummaryLine("move", "db:0", role="Promoted", source="n1", dest="n3")
+    lines = (moved, SummaryLine("promote", "db:1"), SummaryLine("start", "db:0", node="n3"))
     edges = ((1, 4), (1, 2), (5, 1), (5, 4))
     whole = Transition((start, monitor, told, promote, stop), edges, lines)
     first = promotions_first(whole)
     assert [one.id for one in first.actions] == [4, 5]
     assert first.edges == ((5, 4),)
-    assert [line.resource for line in first.summary] == ["db:1"]
+    assert first.summary == (SummaryLine("stop", "db:0", node="n1", role="Promoted", source="n1"), lines[1])
     beside = promotions_first(whole, {"db"})  # what it lacks may be on the disk of the other
     assert beside.actions == whole.actions
     assert sorted(beside.edges) == [(1, 2), (5, 1), (5, 4)]
@@ -723,6 +724,7 @@ def test_what_goes_with_the_master_is_not_said_to_be_started_meanwhile() -> None
     reporter, said = reporter_of(world, leadership), set()
     for _ in range(20):
         world.advance()
+        world.transitions.changes += 1  # as while the master's disk is started: the scheduler is not asked why
         said |= {(each.severity, each.text) for each in published_by(reporter).found if each.resource == "writes"}
         for op in world.ops("promote"):
             refuse(world, op, "its disk is awaited")
