@@ -140,7 +140,7 @@ class ServiceAgent(Agent):
             wrong = self._service_problem(ctx, {LABEL_READS: "yes"})
         except (NotFound, Forbidden) as error:
             return waiting(error.message)
-        return ActionResult(Ocf.ERR_CONFIGURED, wrong) if wrong else reads.settle_labels(ctx)
+        return waiting(wrong) if wrong else reads.settle_labels(ctx)
 
     def reload_agent(self, ctx: ActionContext) -> ActionResult:
         """The next monitor goes by the new parameters."""
@@ -159,7 +159,7 @@ class ServiceAgent(Agent):
         except (NotFound, Forbidden) as error:
             return waiting(error.message)
         if wrong:
-            return ActionResult(Ocf.ERR_CONFIGURED, wrong)
+            return waiting(wrong)
         for other in pods:
             if other is not pod and LABEL_ROLE in labels_of(other):
                 self._cut_off(ctx, other)
@@ -199,10 +199,15 @@ class ServiceAgent(Agent):
         return _wrong_selector(ctx, service, labels)
 
     def may_start(self, ctx: ActionContext) -> ActionResult:
-        """OK: the Service is there, or is to be created."""
-        if ctx.flag("manage") or ask_for(ctx, SERVICE, ctx.text("service"), ctx.text("namespace")) is not None:
-            return ActionResult(Ocf.OK)
-        return waiting(self._no_service(ctx))
+        """OK: the Service is there and selects the resource's pods, or it is to be created."""
+        service = ask_for(ctx, SERVICE, ctx.text("service"), ctx.text("namespace"))
+        if service is None:
+            return ActionResult(Ocf.OK) if ctx.flag("manage") else waiting(self._no_service(ctx))
+        ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: ctx.text("resource")}
+        pods = access(ctx).cache.list(POD, ctx.text("namespace"), labels=ours)
+        labels = [{}] if _serves_reads(ctx) else [{**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE} for pod in pods]
+        wrong = [_wrong_selector(ctx, service, each) for each in labels]
+        return waiting(wrong[0]) if wrong and all(wrong) else ActionResult(Ocf.OK)
 
     def _no_service(self, ctx: ActionContext) -> str:
         return f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist; create it, or set manage: true"

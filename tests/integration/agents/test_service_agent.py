@@ -223,13 +223,18 @@ def test_a_missing_service_is_named_or_made(world: ScriptedCluster, context: Con
     assert (made["spec"]["type"], made["spec"]["ports"][0]["port"]) == ("LoadBalancer", 3307)
 
 
-def test_a_service_that_selects_something_else_is_explained(world: ScriptedCluster, context: Context) -> None:
+def test_a_service_that_selects_something_else_is_explained_and_waited_for(
+    world: ScriptedCluster, context: Context
+) -> None:
     add_service(world, {"app": "shop"})
     add_pod(world, "n1")
     result = AGENT.perform("start", context("ip", "n1", **PARAMS))
-    assert result.rc is Ocf.ERR_CONFIGURED
+    assert result.waiting
     assert "it should select hamgr.io/cluster: test, hamgr.io/resource: db, hamgr.io/role: active" in result.reason
     assert role(world, "n1") is None
+    wait_until(lambda: AGENT.perform("may-start", context("ip", "n1", **PARAMS)).reason == result.reason)
+    world.kube.patch_merge(SERVICE.path("db", "default"), {"spec": {"selector": {"app": None, **SELECTOR}}})
+    assert AGENT.perform("may-start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
 
 
 def test_endpoints_that_stand_still_fail_no_start_and_are_told(world: ScriptedCluster, context: Context) -> None:
