@@ -44,16 +44,18 @@ class Live:
 
     def cib(self, cluster_file: ClusterFile | None = None) -> Cib:
         """What the leader would put to the scheduler now, or with another cluster file."""
-        return self.state.assemble((cluster_file or self.cluster_file).to_live_cib(), self.dc)
+        if cluster_file is not None:
+            return self.state.supposing(cluster_file.to_live_cib(), self.dc, self.now)
+        return self.state.assemble(self.cluster_file.to_live_cib(), self.dc)
 
     def foresee(self, cluster_file: ClusterFile | None = None, overrides: Overrides | None = None) -> Foresight:
         """What would happen with another cluster file or other orders; without either, what happens now."""
         configuration = (cluster_file or self.cluster_file).to_live_cib()
-        return foresee(self.state.assemble(configuration, self.dc, overrides=overrides), self.now)
+        return foresee(self.state.supposing(configuration, self.dc, self.now, overrides), self.now)
 
     def obstacle(self, resource: str, node: str, overrides: Overrides) -> str:
         """Why a resource would not be on a node with these orders; empty: it would be."""
-        cib = self.state.assemble(self.cluster_file.to_live_cib(), self.dc, overrides=overrides)
+        cib = self.state.supposing(self.cluster_file.to_live_cib(), self.dc, self.now, overrides)
         return obstacle(cib, resource, node, "", self.now)
 
     def places(self) -> dict[str, dict[str, str]]:

@@ -19,6 +19,7 @@ _VERBS = {
     "demote": "is demoted on {source}",
     "re-promote": "is demoted and promoted again on {dest}",
 }
+_AGAIN = ("move", "recover", "restart")
 
 
 def what_happens(seen: Foresight, usual_ms: Mapping[str, int]) -> str:
@@ -34,13 +35,16 @@ def plain(seen: Foresight) -> dict[str, object]:
 def _lines(seen: Foresight, usual_ms: Mapping[str, int]) -> Iterator[str]:
     for node in seen.fenced:
         yield f"  {node} is fenced"
-    for one in seen.told:
-        if "whole" not in one:
-            continue
+    wholes = [one for one in seen.told if "whole" in one]
+    again = {(one["whole"], one["dest"]) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}
+    for one in wholes:
         name = str(one["whole"])
+        if one["action"] == "start" and (name, one.get("dest")) in again:
+            continue  # a new member of a group
         verb = _VERBS.get(str(one["action"]), str(one["action"])).format_map({"source": "", "dest": "", **one})
         blocked = " (BLOCKED: it cannot be done now)" if one.get("blocked") else ""
-        away = f", away for about {_about(usual_ms[name])}" if name in seen.interrupted and name in usual_ms else ""
+        comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
+        away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
         yield f"  {name} {verb}{away}{blocked}"
 
 

@@ -50,7 +50,7 @@ def stopped_by(after: ClusterFile, before: ClusterFile | None, state: ClusterSta
     """What of the resources that run would be stopped, for a while at least, because of the new file. What happens
     anyway (a node is lost just now) is not the file's doing. before: the file in force; None: it cannot be read."""
     anyway: Collection[str] = () if before is None else foresee(state.assemble(before.to_live_cib(), dc), now).stopped
-    return [name for name in foresee(state.assemble(after.to_live_cib(), dc), now).stopped if name not in anyway]
+    return [name for name in foresee(state.supposing(after.to_live_cib(), dc, now), now).stopped if name not in anyway]
 
 
 def require_consent(config_map: Obj, text: str, stopped: Collection[str]) -> None:

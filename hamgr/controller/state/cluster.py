@@ -69,9 +69,12 @@ class Cluster:
     # --- for the scheduler -------------------------------------------------------------------------------------------
 
     def cib(self, *, ruled: bool = True, overrides: Overrides | None = None) -> Cib:
-        """Configuration and recorded state, for the scheduler. Parameters as in `ClusterState.assemble`."""
+        """Configuration and recorded state, for the scheduler. Parameters as in `ClusterState.assemble`, and
+        `supposing`."""
         assert self.configuration is not None
-        return self._state.assemble(self.configuration, self._me, ruled=ruled, overrides=overrides)
+        if overrides is not None:
+            return self._state.supposing(self.configuration, self._me, int(self._now()), overrides)
+        return self._state.assemble(self.configuration, self._me, ruled=ruled)
 
     def options(self) -> ClusterOptions:
         """The cluster options in force. Asked for with each result, so nothing else of the cluster is put together."""

@@ -6,7 +6,7 @@ before that queue is empty: *recorded before acted upon* is what lets the next l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from operator import is_
 from typing import Any, TypeGuard
@@ -21,7 +21,7 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.nodes.removal import in_standby, kept, leaving
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.placement.bars import Bars, with_bars
-from hamgr.controller.placement.node_constraints import NodeRule, located
+from hamgr.controller.placement.node_constraints import NodeRule, located, while_another_can
 from hamgr.controller.placement.spread import spread
 from hamgr.controller.state import homes
 from hamgr.controller.state.homes import HOMES, Homes
@@ -232,25 +232,30 @@ class ClusterState:
         """Where resources are not started for the time being."""
         return self._rules
 
-    def assemble(self, configuration: Cib, dc: str, *, ruled: bool = True, overrides: Overrides | None = None) -> Cib:
+    def assemble(self, configuration: Cib, dc: str, *, ruled: bool = True) -> Cib:
         """The whole Cib for the scheduler: configuration, overrides, standbys, rules, and the state of all nodes.
 
-        overrides: others than those in force. ruled: False: without the rules about nodes. Having quorum is what being
-        able to write to etcd means, so a leader always has it.
+        ruled: False: without the rules about nodes. Having quorum is what being able to write to etcd means, so a
+        leader always has it.
         """
-        if overrides is not None:
-            return self._put_together(configuration, dc, overrides, ruled=ruled)
         # Asked for several times a round. What it is made of is never changed in place, only replaced.
         states, configured = self._states, self._configured
         parts: tuple[object, ...] = (configuration, dc, self._overrides, self._bars, self._rules)
         parts += (*states, *states.values(), *self._standing, *configured, *configured.values())
         of, cib = self._assembled.get(ruled, ((), configuration))
         if len(of) != len(parts) or not all(map(is_, of, parts)):
-            cib = self._put_together(configuration, dc, self._overrides, ruled=ruled)
+            cib = self._put_together(configuration, dc, self._overrides, self._rules if ruled else ())
             self._assembled[ruled] = parts, cib
         return cib
 
-    def _put_together(self, configuration: Cib, dc: str, overrides: Overrides, *, ruled: bool) -> Cib:
+    def supposing(self, configuration: Cib, dc: str, now: int, overrides: Overrides | None = None) -> Cib:
+        """As `assemble`, of another configuration or other overrides than those in force: what would be left without a
+        node then may use a cordoned one. now: seconds since the epoch."""
+        overrides = self._overrides if overrides is None else overrides
+        rules = while_another_can(self._put_together(configuration, dc, overrides, ()), self._rules, now)
+        return self._put_together(configuration, dc, overrides, rules)
+
+    def _put_together(self, configuration: Cib, dc: str, overrides: Overrides, rules: Sequence[NodeRule]) -> Cib:
         leavers = {name: self.configured(name) for name in self.leaving(configuration)}
         cib = self._in_force.of(
             (configuration, overrides, leavers, self._bars),
@@ -260,7 +265,7 @@ class ClusterState:
         whole = preference_rule.drawn(
             replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=dc)
         )
-        return spread(located(whole, self._rules) if ruled else whole)
+        return spread(located(whole, rules) if rules else whole)
 
     def leaving(self, configuration: Cib) -> tuple[str, ...]:
         """The nodes on record that the configuration does not name any more."""

@@ -171,7 +171,7 @@ def test_the_cib_is_put_together_anew_only_when_something_has_changed(cluster_st
         assert now is not before
         before = now
     assert cluster_state.assemble(configuration, "n2").dc_uuid == "n2"
-    assert cluster_state.assemble(configuration, "n1", overrides=Overrides()).options == ()
+    assert cluster_state.supposing(configuration, "n1", 0, Overrides()).options == ()
 
 
 @pytest.mark.parametrize("key", ["state/meta", "state/overrides"])

@@ -120,6 +120,15 @@ def test_a_cordoned_node_is_not_started_on_while_another_can() -> None:
     assert while_another_can(cib, everywhere(), 1000) == ()
 
 
+def test_so_it_is_foreseen_of_an_order() -> None:
+    """With the other nodes cordoned a ban was refused, and a drain foretold an outage."""
+    world = World.at_rest(FILE)
+    (node,) = world.where("db")
+    world.cluster_state.set_rules(tuple(replace(RULE, node=other) for other in NODES if other != node))
+    cib = world.cluster.cib(overrides=world.cluster_state.overrides.ban("database", node, "", None))
+    assert [a.resource for a in schedule(cib, 1000).actions if (a.kind, a.task) == ("rsc", "start")] == ["disk", "db"]
+
+
 def test_what_waits_waits_though_it_could_run_nowhere_else() -> None:
     world = World()
     rule = NodeRule("waits", "db", "", "Secret default/db is missing")
