@@ -12,6 +12,7 @@ from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import FenceStatus
 
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
+_AFTERMATH_S = 5.0
 _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning of another story, if of any
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
@@ -162,10 +163,12 @@ def _is_fault(event: Event) -> bool:
 
 def _is_over_before(story: _Story, fault: Event) -> bool:
     """Whether all that it has interrupted serves again or is not to, so that a fault is another story. What a monitor
-    finds after a disturbance may have come of that."""
-    if fault.code == "operation" and (story.is_unasked or story.failures or any(story.of("fence"))):
-        return False
+    finds right after a disturbance may have come of that."""
     outages = list(_outages(story))
+    if fault.code == "operation" and (story.is_unasked or story.failures or any(story.of("fence"))):
+        ends = [seconds(outage.until) for outage in outages if outage.until]
+        if not ends or seconds(fault.at) - max(ends) < _AFTERMATH_S:
+            return False
     return bool(outages) and all(outage.until or outage.meant for outage in outages)
 
 

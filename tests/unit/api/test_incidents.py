@@ -266,6 +266,13 @@ def test_a_node_that_is_lost_right_after_a_failover_is_an_incident_of_its_own():
     assert [one.over for one in incidents(log.events, [fence(11.02)])] == [True, False]
 
 
+@pytest.mark.parametrize(("at_s", "count"), [(15, 1), (22, 2)])
+def test_so_is_what_a_monitor_finds_unless_it_may_have_come_of_that(at_s, count):
+    log = a_crash()
+    log.add(at_s, "operation", "its pod is being deleted", "warning", "n3", "mariadb", task="monitor")
+    assert len(incidents(log.events, [fence(11.02)])) == count
+
+
 def test_what_is_lost_again_before_its_transition_has_ended_is_down():
     log = a_crash()
     del log.events[-1]
