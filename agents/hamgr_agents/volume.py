@@ -18,7 +18,7 @@ from functools import partial
 from typing import ClassVar
 
 from hamgr.batching import BatchedReads
-from hamgr.executor.agent import ActionContext, ActionResult, Agent
+from hamgr.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.affinity import why_not_for_volume
@@ -36,6 +36,7 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Obj,
     annotations_of,
+    instance_of,
     is_terminating,
     labels_of,
     name_of,
@@ -231,11 +232,15 @@ class VolumeAgent(Agent):
         return not runs or any(attachment.attached and not attachment.leaving for attachment in found)
 
     def stop(self, ctx: ActionContext) -> ActionResult:
-        """OK once no pod there uses the claim, the node is proved to have unmounted it, and it is detached."""
+        """OK once no pod there uses the claim, the node is proved to have unmounted it, and it is detached.
 
+        A resource that has left the cluster file leaves the disk to a pod that has not: nobody would stop that one.
+        """
         in_the_way = clearing(ctx, [(ctx.text("namespace"), ctx.text("claim"))])
 
         def step() -> ActionResult | Due | str:
+            if (heir := _heir(ctx)) is not None:
+                return ActionResult(Ocf.OK, f"the disk stays attached for pod {name_of(heir)}")
             if rival := in_the_way():
                 return rival
             disks, why_none = _disks(ctx)
@@ -516,6 +521,14 @@ def _users_on(ctx: ActionContext, node: str) -> list[Obj]:
     """The pods of a node that use the claim, as the API server has them now."""
     namespace = ctx.text("namespace")
     return users_of_claim(on_node(access(ctx).kube, node, namespace), namespace, ctx.text("claim"))
+
+
+def _heir(ctx: ActionContext) -> Obj | None:
+    """The pod that goes on with the disk when this resource is renamed, or taken out of the cluster file."""
+    names = ctx.meta.get(STILL_CONFIGURED, "").split()
+    ours = (pod for pod in (_users_on(ctx, ctx.node) if names else ()) if not is_foreign(pod, ctx.cluster))
+    staying = (pod for pod in ours if not is_terminating(pod) and not _was_parked(ctx, pod))
+    return next((pod for pod in staying if instance_of(pod) in names), None)
 
 
 def _is_no_fault(ctx: ActionContext, volume: Volume, user: Obj) -> bool:

@@ -393,7 +393,7 @@ class Leader:
             self._forget_emptied()
         elif self.refusals.waiting:
             log.info("transition_waits", number=run.number)
-        elif run.graph.failed:
+        elif run.graph.failed or run.has_fenced:
             self._transitions.ask_again(f"transition {run.number} could not be completed")
         else:  # asked again at once, the scheduler would say the same for ever
             log.error("transition_cannot_be_walked", number=run.number, waiting=run.graph.waiting)

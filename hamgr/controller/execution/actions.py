@@ -21,7 +21,7 @@ from hamgr.controller.transition.followers import as_expected, has_nothing_to_do
 from hamgr.controller.transition.last_start import STARTS, as_started, started_with, timeout_ms
 from hamgr.controller.transition.notify_facts import notify_facts
 from hamgr.controller.transition.run import TransitionRun, concluded
-from hamgr.executor.agent import GLOBALLY_UNIQUE, PARKED_MAY_STAY
+from hamgr.executor.agent import GLOBALLY_UNIQUE, PARKED_MAY_STAY, STILL_CONFIGURED
 from hamgr.executor.operations import Op, OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.scheduler.transition import GraphAction
@@ -126,13 +126,28 @@ class TransitionActions:
             interval_ms=action.interval_ms,
             timeout_ms=timeout,
             params=action.params,
-            meta={**action.meta, "history_id": action.entry, **_release(run, action), **self._of_clone(run, action)},
+            meta={
+                **action.meta,
+                "history_id": action.entry,
+                **self._of_stop(run, action),
+                **self._of_clone(run, action),
+            },
             key=key,
             start_delay_ms=parse_ms(action.meta.get("start-delay")) if action.interval_ms else 0,
         )
         if record is not None:
             self._recurring[op.identity] = record
         return op
+
+    def _of_stop(self, run: TransitionRun, action: GraphAction) -> Mapping[str, str]:
+        """Which parked pods may have what a stop releases, and who may go on using it."""
+        if action.task != "stop":
+            return {}
+        told, configured = {PARKED_MAY_STAY: " ".join(run.pods_to_start())}, self._cluster.configured.primitives
+        if action.resource in configured:
+            return told
+        here = (entry.id for entry in self._cluster_state.state(action.node).resources if history.may_run(entry))
+        return told | {STILL_CONFIGURED: " ".join(name for name in here if name in configured)}
 
     def _of_clone(self, run: TransitionRun, action: GraphAction) -> Mapping[str, str]:
         """What an agent is told of its clone; a monitor, which outlives this transition, only what stays true."""
@@ -150,11 +165,6 @@ class TransitionActions:
         ours = action.agent is not None and _is_ours(action.agent)
         force_restart = self._agents.force_restart(action.agent.type) if action.agent is not None and ours else None
         return run.record_of(action, self._cluster_state.next_call_id(), int(self._now()), force_restart)
-
-
-def _release(run: TransitionRun, action: GraphAction) -> dict[str, str]:
-    """For a stop: which parked pods may have what it releases."""
-    return {PARKED_MAY_STAY: " ".join(run.pods_to_start())} if action.task == "stop" else {}
 
 
 def _is_device(action: GraphAction) -> bool:

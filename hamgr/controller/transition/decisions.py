@@ -48,7 +48,8 @@ def part_of(cib: Cib, resource: str) -> dict[str, Any]:
 
 
 def _change(line: SummaryLine) -> str:
-    before = " ".join(part for part in (line.role, line.source) if part)
+    source = line.source or (line.node if line.action == "stop" else "")
+    before = " ".join(part for part in (line.role, source) if part)
     after = " ".join(part for part in (line.next_role, line.dest) if part)
     if before and after and before != after:
         return f"{before} -> {after}"

@@ -18,6 +18,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, NodeState, ResourceHistory
 from hamgr.clusterfile.agents import Agents, capabilities_of, name_of
 from hamgr.controller.templates import volumes_in
+from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.tree import Configured
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -75,12 +76,14 @@ def extra_edges(
     cluster_state = {(state.name, entry.id): entry for state in states for entry in state.resources}
     ids = configured.primitives
     stops = [(action, entry) for action, entry in _stops(transition, cluster_state) if _has_changed(action, entry, ids)]
+    with_pods = {node for (node, name), entry in cluster_state.items() if stops and name in ids and _has_pod(entry)}
     following: dict[int, set[int]] = defaultdict(set)
     for first, then in transition.edges:
         following[first].add(then)
     added = []
     for first, then in (
         *_before_starts(stops, transition, configured.groups),
+        *_before_probes((each for each in stops if each[0].node in with_pods), transition),
         *_within_groups(stops, configured.primitives),
         *_before_promotions(transition, configured.primitives),
     ):
@@ -102,6 +105,10 @@ def _stops(
 def _has_changed(action: GraphAction, entry: ResourceHistory, configured: Container[str]) -> bool:
     assert entry.started is not None
     return action.resource not in configured or entry.started.digest != digest(action.params)
+
+
+def _has_pod(entry: ResourceHistory) -> bool:
+    return entry.started is not None and bool(entry.started.params.keys() & MAKE_PODS) and history.is_active(entry)
 
 
 def _before_promotions(transition: Transition, configured: Container[str]) -> Iterator[tuple[int, int]]:
@@ -134,6 +141,19 @@ def _before_starts(
             together = started.group and groups.get(start.resource) == started.group and started.agent == start.agent
             if start.resource != stop.resource and (together or uses & wanted):
                 yield stop.id, start.id
+
+
+def _before_probes(
+    stops: Iterable[tuple[GraphAction, ResourceHistory]], transition: Transition
+) -> Iterator[tuple[int, int]]:
+    """A disk that was renamed is looked for when its old name has let go of it. It may have been left to a pod that
+    runs on, which would be restarted for a disk that seems to be stopped."""
+    probes = [action for action in transition.actions if is_probe(action)]
+    for stop, entry in stops:
+        if (started := entry.started) is None or _has_pod(entry):
+            continue
+        same = (each for each in probes if (each.node, each.agent) == (stop.node, started.agent))
+        yield from ((stop.id, each.id) for each in same if disks_of(each.params) & disks_of(started.params))
 
 
 def _within_groups(

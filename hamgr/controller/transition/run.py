@@ -113,6 +113,12 @@ class TransitionRun:
         """Whether a fence of it is still to begin, or to end."""
         return any(self.actions[i].task == "stonith" for i in self.graph.waiting | self.graph.in_flight)
 
+    @property
+    def has_fenced(self) -> bool:
+        """Whether a fence of it has ended. What waits for something on that node, as for the failures of a removed
+        resource to be forgotten there, waits in vain; the scheduler's next answer knows that they are."""
+        return any(action.task == "stonith" for action in self.actions.values()) and not self.awaits_fence
+
     def ends(self, instance: str, node: str) -> bool:
         """Whether it is about to stop that instance there, or to fence the node: what a monitor finds missing of it
         meanwhile is its own doing, or Kubernetes', which detaches a disk as soon as no pod uses it."""

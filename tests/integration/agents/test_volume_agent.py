@@ -16,7 +16,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
 
-from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
+from hamgr.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
@@ -318,6 +318,21 @@ def test_stop_refuses_while_a_pod_uses_the_disk_and_blames_no_node_for_a_foreign
     with pytest.raises(ActionTimeout, match=f"pod busy-{clusters[-1]}.* still uses it"):
         AGENT.perform("stop", replace(ctx, held_up=said.append, host=lambda _: host, instance=instance))
     assert {bool(why) for why in said} == {is_held_up}
+    assert where(world.kube, volume) == [("n1", True)]
+
+
+def test_a_resource_that_has_left_the_file_leaves_the_disk_to_a_pod_that_has_not(
+    world: ScriptedCluster, context: Context
+) -> None:
+    """It waited for a stop that never came, and then the node was fenced."""
+    volume, pod = world.add_volume("data"), user_pod("db-n1", "n1")
+    pod["metadata"]["labels"] = {"hamgr.io/cluster": "test", "hamgr.io/resource": "db"}
+    world.kube.post(POD.collection("default"), pod)
+    wait_until(lambda: where(world.kube, volume) == [("n1", True)])
+    with pytest.raises(ActionTimeout, match="still uses it"):
+        AGENT.perform("stop", replace(context("disk", "n1", timeout_s=1, claim="data"), meta={STILL_CONFIGURED: "web"}))
+    done = AGENT.perform("stop", replace(context("disk", "n1", claim="data"), meta={STILL_CONFIGURED: "web db"}))
+    assert (done.rc, done.reason) == (Ocf.OK, "the disk stays attached for pod db-n1")
     assert where(world.kube, volume) == [("n1", True)]
 
 

@@ -10,6 +10,7 @@ from fixtures.leader_world import World
 
 from hamgr.cib import history
 from hamgr.controller.transition.disk_order import disks_of
+from hamgr.executor.agent import STILL_CONFIGURED
 
 WITH_CLAIM = {
     "spec": {
@@ -68,6 +69,41 @@ def test_a_stop_that_fails_lets_nothing_start_beside_it() -> None:
     world.settle()
     assert world.where("new")
     assert world.where("old") == []
+
+
+def test_it_starts_after_that_fence_though_the_node_does_not_come_back() -> None:
+    """Its start waited for the failures of the old one to be forgotten there, and nobody asked the scheduler again."""
+    world = running(pod("old"))
+    (node,) = world.where("old")
+    world.apply(text(pod("new")))
+    world.until(lambda: bool(world.ops("stop", "old")))
+    for probe in world.ops("monitor"):
+        world.end(probe)
+    world.end(world.ops("stop", "old")[0], rc=1)
+    world.lose(node)
+    for _ in range(20):
+        world.advance()
+    world.settle()
+    assert world.where("new")
+
+
+def test_a_disk_that_is_renamed_beneath_its_pod_is_handed_over_without_a_restart() -> None:
+    def group(disk: str) -> dict[str, Any]:
+        return {"group": "all", "members": [{"id": disk, "agent": "volume", "params": {"claim": "data"}}, pod("db")]}
+
+    world = running(group("old"))
+    (node,) = world.where("db")
+    world.apply(text(group("new")))
+    world.until(lambda: bool(world.ops("stop", "old")))
+    (stop,) = world.ops("stop")
+    assert "db" in stop.meta[STILL_CONFIGURED].split()
+    assert node not in {probe.node for probe in world.ops("monitor", "new")}
+    world.end(stop)
+    world.truth.add(("new", node))
+    told = len(world.told)
+    world.settle()
+    assert world.where("new") == [node]
+    assert [text for code, text in world.told[told:] if code == "decision"] == []
 
 
 def waits_for_the_stop_of(world: World, old: str, new: str) -> None:
