@@ -237,7 +237,7 @@ def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
 def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
     """Whether a resource stays on a node in spite of a rule. A disk that is ahead of its pod does not keep it with a
     kubelet that will not start that pod."""
-    if state is None or not _runs_well(state, leaves):
+    if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
         return False
     if rule.code != NO_KUBELET:
         return True
@@ -246,9 +246,8 @@ def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primiti
     return not entries or any(history.may_run(entry) for entry in entries)  # what was forgotten may serve
 
 
-def _runs_well(state: NodeState, leaves: Sequence[Primitive]) -> bool:
-    """Whether something of a resource is up on a node, by its history, and nothing of it has failed there."""
-    ids = {leaf.id for leaf in leaves}
+def runs_well(state: NodeState, ids: Collection[str]) -> bool:
+    """Whether one of these primitives or instances is up on a node, by its history, and none has failed there."""
     last = [_newest(entry.ops) for entry in state.resources if entry.id in ids or base_of(entry.id) in ids]
     up = [op for op in last if op is not None and op.operation in _UP]
     return any(_is_fine(op) for op in up) and not any(_is_failure(op) for op in up)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
 import structlog
@@ -12,22 +13,24 @@ from hamgr.controller.apart import NotYet
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
+from hamgr.controller.placement.node_constraints import runs_well
 from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.beside import Busy, as_being_started, beside, bound_to_unprobed, busy_with
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
-from hamgr.controller.transition.disk_order import extra_edges
+from hamgr.controller.transition.disk_order import extra_edges, holds_disk
 from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
 from hamgr.controller.transition.probing import probes_first
-from hamgr.controller.transition.promotions_first import promotions_first
+from hamgr.controller.transition.promotions_first import promotions_first, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.controller.transition.staying import staying
+from hamgr.executor.sets import is_in_step
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.scheduler.unpack.status import read_options
@@ -202,8 +205,8 @@ class Scheduling:
         walked = probes_first(transition, in_doubt)
         if walked is not transition:
             then = "what runs where is known"
-        elif len((walked := promotions_first(transition, self._refusals.pending)).actions) < len(transition.actions):
-            then = "the promotion comes before what else is to be started"
+        elif len((walked := self._promotions_first(transition)).actions) < len(transition.actions):
+            then = "the promotion comes before what else is to be done"
         walked = monitors_last(beside(walked, busy), self._cluster.agents)
         if not _is_something(walked):
             log.debug("all_has_to_wait", why=why)
@@ -219,6 +222,38 @@ class Scheduling:
             self._recorder.emit("decision", describe(line), resource=line.resource, node=line.node or line.dest, **told)
         began, leader_id = self._parts.clock(), self._parts.leader_id
         return TransitionRun.of(number, walked, began, why, leader_id, limits, transition)
+
+    def _promotions_first(self, transition: Transition) -> Transition:
+        refused = self._refusals.pending
+        promoted = {action.resource for action in transition.actions if action.task == "promote"}
+        needless = {
+            action.resource
+            for action in transition.actions
+            if promoted and action.task == "stop" and self._may_run_on(action, promoted)
+        }
+        return stops_last(promotions_first(transition, refused), needless, refused)
+
+    def _may_run_on(self, stop: GraphAction, promoted: Collection[str]) -> bool:
+        """Whether an instance of a set need not be stopped before one of these is promoted: it is a disk, or it can
+        hand its role over as in a switchover."""
+        configured = self._cluster.configured
+        if stop.agent is None or stop.resource not in configured.primitives:
+            return False
+        if not configured.unique.get(base_of(stop.resource)):
+            return False
+        heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
+        is_disk = holds_disk(self._cluster.agents, stop.agent, stop.params)
+        return is_disk or all(map(self._is_in_step, (stop.resource, *heirs)))
+
+    def _is_in_step(self, instance: str) -> bool:
+        """Whether an instance runs with all of its group, nothing of it has failed, and its agent has no complaint."""
+        members = self._cluster.companions(instance)
+        peers = [
+            peer for member in members for peer in self._parts.peers.of(base_of(member)) if peer.instance == member
+        ]
+        if not any(is_in_step(peer.instance, peer.attributes) and not peer.lost for peer in peers):
+            return False
+        return all(peer.node and runs_well(self._cluster_state.state(peer.node), members) for peer in peers)
 
     def _ordered(self, transition: Transition) -> Transition:
         """The transition with what else has to wait in it."""

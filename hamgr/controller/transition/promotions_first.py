@@ -1,9 +1,9 @@
-"""A clone that has lost its promoted instance gets a new one before anything else of it is started.
+"""A clone gets its new promoted instance before anything else of it is started, or stopped without need.
 
-Pacemaker promotes after all starts of the clone. A lost instance that is started again on another node, with its disk
-and its recovery, would keep the clients waiting for seconds, though a replica could take over now. So these starts are
-put off until the promotion has ended, one way or the other; after a refusal both go on side by side. Pure: transition
-in, transition out.
+Pacemaker promotes after all stops and starts of the clone. The old master's shutdown, the detach of its disk, and its
+start on another node would keep the clients waiting for seconds, though a replica could take over now. So these are
+put off until the promotion has ended, one way or the other; after a refusal the starts go on beside it. Pure:
+transition in, transition out.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of, number_of
-from hamgr.controller.transition.graph import nearest
+from hamgr.cib.roles import PROMOTED, UNPROMOTED
+from hamgr.controller.transition.graph import nearest, with_what_waits
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
 
@@ -39,6 +40,52 @@ def promotions_first(transition: Transition, refused: Collection[str] = ()) -> T
         edges=tuple(edge for edge in transition.edges if edge[0] not in begun and edge[1] not in begun),
         summary=tuple(_left_of(transition.summary, put_off)),
     )
+
+
+def stops_last(transition: Transition, needless: Collection[str], refused: Collection[str] = ()) -> Transition:
+    """The transition without the stops that a promotion would wait for in vain; the same object where there are none.
+
+    needless: the instances that may run on while another one is promoted. refused: as in `promotions_first`.
+    """
+    real = [action for action in transition.actions if action.kind != "pseudo"]
+    promotions = [action for action in real if action.task == "promote"]
+    clones = {base_of(action.resource) for action in promotions}
+    ours = [action for action in real if base_of(action.resource) in clones]
+    stops = {action.id for action in ours if action.task == "stop" and action.resource in needless}
+    if not stops or clones & set(refused) or any(action.task == "start" for action in ours):
+        return transition
+    promoting = with_what_waits(transition.edges, (action.id for action in promotions))
+    behind = with_what_waits(transition.edges, stops) - promoting
+    if any(action.id in behind and base_of(action.resource) not in clones for action in real):
+        return transition  # something else needs its room, and the promotion may need that
+    put_off = {action.id for action in ours if action.id in behind and action.task != "notify"}
+    stopped = {action.resource for action in ours if action.task == "stop" and action.id not in put_off}
+    if not stopped:
+        put_off |= {action.id for action in ours if action.meta.get("notify_operation") == "stop"}
+    runs_on = {action.resource for action in ours if action.task == "stop"} - stopped
+    return replace(
+        transition,
+        actions=tuple(action for action in transition.actions if action.id not in put_off),
+        edges=_around(transition.edges, put_off),
+        summary=tuple(_only_demoted(transition.summary, runs_on)),
+    )
+
+
+def _around(edges: Collection[tuple[int, int]], gone: Collection[int]) -> tuple[tuple[int, int], ...]:
+    """The edges without these actions: what has waited for one of them waits for what that had waited for."""
+    behind: dict[int, list[int]] = defaultdict(list)
+    for first, then in edges:
+        behind[first].append(then)
+    left = {each for edge in edges for each in edge}.difference(gone)
+    return tuple((first, then) for first in sorted(left) for then in sorted(nearest(behind, first, left)))
+
+
+def _only_demoted(summary: Iterable[SummaryLine], runs_on: Collection[str]) -> Iterator[SummaryLine]:
+    for line in summary:
+        if line.task or line.resource not in runs_on:
+            yield line
+        elif line.role == PROMOTED:
+            yield SummaryLine("demote", line.resource, role=PROMOTED, next_role=UNPROMOTED, source=line.node)
 
 
 def _left_of(summary: Iterable[SummaryLine], put_off: Collection[str]) -> Iterator[SummaryLine]:

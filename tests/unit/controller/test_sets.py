@@ -695,6 +695,50 @@ def test_a_master_whose_disk_would_be_brought_up_beside_a_replica_could_fail_ove
     assert findings_of(world) == []
 
 
+def done_until_the_promotion(world: World) -> list[str]:
+    """What is stopped, demoted or promoted of databases and disks, in its order, while all goes well."""
+    done: list[str] = []
+    for _ in range(100):
+        world.advance()
+        for op in [op for op in world.executor.in_flight if op.task != "promote"]:
+            done += [f"{op.task} {op.resource}"] if op.task in ("stop", "demote") else []
+            world.end(op)
+        if world.ops("promote"):
+            return done
+    raise AssertionError(f"nobody is promoted after {done}")
+
+
+def with_roles(text: str) -> tuple[World, Peer]:
+    world = SetWorld.at_rest(text.replace("clone-max: 3", "clone-max: 2"))
+    return world, master_of(world)
+
+
+@pytest.mark.parametrize("text", [TEXT, TEXT.replace("clone-max: 3", "clone-max: 3, notify: true")], ids=["", "notify"])
+@pytest.mark.parametrize(("says", "done"), [(None, ["demote db"]), ("20 s behind", ["demote db", "stop db"])])
+def test_a_master_that_leaves_its_node_is_stopped_after_the_switchover(text: str, says: str, done: list[str]) -> None:
+    """Writes waited for its shutdown and the detach of its disk. A replica that is not in step gets the rest by the
+    master's stop, as before."""
+    world, master = with_roles(text)
+    for peer in (peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED):
+        said = {f"state-{peer.instance}": says}
+        world.cluster_state.set_state(history.set_attributes(world.cluster_state.state(peer.node), said))
+    world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute(master.node, "standby", "on"))
+    world.transitions.reschedule("standby")
+    assert done_until_the_promotion(world) == done
+    world.settle()
+    assert master.node not in {peer.node for name in ("db", "disk") for peer in world.parts.peers.of(name)}
+
+
+def test_a_master_that_has_failed_is_stopped_before_the_promotion_but_not_its_disk() -> None:
+    world, master = with_roles(TEXT)
+    (monitor,) = (op for op in world.executor.recurring() if op.name == master.instance)
+    world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", master.node, "", None))
+    world.report(monitor, 9)
+    assert done_until_the_promotion(world) == ["demote db", "stop db"]
+    world.settle()
+    assert master.node not in {peer.node for peer in world.parts.peers.of("disk")}
+
+
 def refused_for_a_minute() -> World:
     """A set of which nobody is promoted, and something that goes with its master."""
     more = "  - {id: writes, agent: dummy}\nconstraints:\n"
