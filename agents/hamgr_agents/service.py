@@ -15,7 +15,7 @@ import threading
 from collections.abc import Mapping
 from typing import ClassVar
 
-from hamgr.executor.agent import ActionContext, ActionResult, Agent
+from hamgr.executor.agent import ALSO_STOPPED, ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED
@@ -53,6 +53,7 @@ from hamgr.kube.services import (
     left_over,
     selector_for,
     selects,
+    waits_for_readiness,
 )
 from hamgr_agents import reads
 from hamgr_agents.observation import Due, access, ask_for, look_up, settle, waiting
@@ -242,7 +243,7 @@ class ServiceAgent(Agent):
             here = [
                 pod
                 for pod in of_resource(via, ctx.cluster, ctx.text("resource"), namespace)
-                if node_of(pod) == ctx.node
+                if node_of(pod) == ctx.node and not _is_left_to_its_stop(ctx, pod)
             ]
             for pod in here:
                 if LABEL_ROLE in labels_of(pod):
@@ -275,10 +276,10 @@ class ServiceAgent(Agent):
             self._lead_if_active(ctx, name)
         if wrong := _wrong_selector(ctx, service, labels_of(pod)):
             return ActionResult(Ocf.DEGRADED, wrong)
-        if not is_ready(pod) and not is_ours_to_lead(service):
+        if not is_ready(pod) and waits_for_readiness(service):
             if judge_pod(pod).state is PodState.READY:  # to its own monitor all is well
                 why = f"pod {name} answers, but its readiness probe does not say so, and clients wait for that"
-                return self._behind(ctx, why, "leave `selector` out of the Service, or mend the probe")
+                return self._behind(ctx, why, "mend the probe, or give the Service `publishNotReadyAddresses: true`")
             return ActionResult(Ocf.OK, f"pod {name} is not ready, so clients wait")  # its own monitor judges that
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)
@@ -378,6 +379,13 @@ def _active_instance(ctx: ActionContext) -> str:
         labels = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: resource, LABEL_NODE: ctx.node, LABEL_ROLE: ROLE_ACTIVE}
         return next(map(instance_of, access(ctx).cache.list(POD, labels=labels)), resource)
     return next((peer.instance for peer in promoted if peer.node == ctx.node), resource)
+
+
+def _is_left_to_its_stop(ctx: ActionContext, pod: Obj) -> bool:
+    """Whether a pod serves nobody and is about to be deleted. A kubelet takes up one change of a pod a second, so it
+    would end that much later for a label that was taken off."""
+    is_stopped = instance_of(pod) in ctx.meta.get(ALSO_STOPPED, "").split()
+    return is_stopped and judge_pod(pod).state is PodState.CRASHING
 
 
 def _is_active(pod: Obj | None) -> bool:

@@ -82,6 +82,7 @@ spec:
   selector:
     app: mariadb
     hamgr.io/role: active
+  publishNotReadyAddresses: true   # the label decides: a kubelet tells of a restart a second after the server answers
   ports:
     - name: mysql
       port: 3306

@@ -55,6 +55,8 @@ GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a 
 PARKED_MAY_STAY = "parked_may_stay"  # in a stop's meta: names of pods, separated by spaces
 STILL_CONFIGURED = "still_configured"
 """In the meta of the stop of what has left the cluster file: the instances on its node that have not, the same way."""
+ALSO_STOPPED = "also_stopped"
+"""In the meta of the stop of what runs nothing itself: the instances that are about to be stopped on its node."""
 
 
 class ActionTimeout(Exception):

@@ -125,6 +125,11 @@ def is_ours_to_lead(service: Mapping[str, Any]) -> bool:
     return not spec.get("selector") and spec.get("type") != "ExternalName"
 
 
+def waits_for_readiness(service: Mapping[str, Any]) -> bool:
+    """Whether Kubernetes keeps the Service's clients from a pod that its kubelet has not reported as ready."""
+    return not is_ours_to_lead(service) and not (service.get("spec") or {}).get("publishNotReadyAddresses")
+
+
 def left_over(slices: Iterable[Obj], namespace: str, service: str) -> list[str]:
     """The EndpointSlices by which clients of a Service that is ours to lead are sent past us.
 

@@ -14,6 +14,7 @@ from hamgr.cib.durations import parse_ms
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent
+from hamgr.clusterfile.agents import capabilities_of
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.parts import Parts
@@ -21,7 +22,7 @@ from hamgr.controller.transition.followers import as_expected, has_nothing_to_do
 from hamgr.controller.transition.last_start import STARTS, as_started, started_with, timeout_ms
 from hamgr.controller.transition.notify_facts import notify_facts
 from hamgr.controller.transition.run import TransitionRun, concluded
-from hamgr.executor.agent import GLOBALLY_UNIQUE, PARKED_MAY_STAY, STILL_CONFIGURED
+from hamgr.executor.agent import ALSO_STOPPED, GLOBALLY_UNIQUE, PARKED_MAY_STAY, STILL_CONFIGURED
 from hamgr.executor.operations import Op, OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.scheduler.transition import GraphAction
@@ -140,10 +141,13 @@ class TransitionActions:
         return op
 
     def _of_stop(self, run: TransitionRun, action: GraphAction) -> Mapping[str, str]:
-        """Which parked pods may have what a stop releases, and who may go on using it."""
+        """Which parked pods may have what a stop releases, who may go on using it, and what goes with it."""
         if action.task != "stop":
             return {}
         told, configured = {PARKED_MAY_STAY: " ".join(run.pods_to_start())}, self._cluster.configured.primitives
+        if action.agent is not None and capabilities_of(self._cluster.agents, action.agent).runs_nothing:
+            stops = (each for each in run.transition.actions if each.task == "stop" and each.node == action.node)
+            told[ALSO_STOPPED] = " ".join(each.resource for each in stops)
         if action.resource in configured:
             return told
         here = (entry.id for entry in self._cluster_state.state(action.node).resources if history.may_run(entry))

@@ -96,6 +96,7 @@ class DemoCluster:
                 obj["spec"]["replicas"] = 1
             if not self.hamgr and obj["kind"] == "Service":
                 del obj["spec"]["selector"]["hamgr.io/role"]
+                obj["spec"].pop("publishNotReadyAddresses", None)  # without the label, readiness has to decide
             self.request("post", collection, obj)
 
     def _apply(self) -> None:

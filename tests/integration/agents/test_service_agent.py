@@ -11,11 +11,11 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.service import ServiceAgent
 
-from hamgr.executor.agent import ActionContext
+from hamgr.executor.agent import ALSO_STOPPED, ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import ENDPOINT_SLICE, POD, SERVICE, labels_of
-from hamgr.kube.pods import unready_run
+from hamgr.kube.pods import Judgment, PodState, unready_run
 from hamgr.kube.services import endpoints, lead_to, leads_to
 
 Context = Callable[..., ActionContext]
@@ -279,6 +279,31 @@ def test_that_a_selector_keeps_clients_from_such_a_pod_is_told(world: ScriptedCl
     wait_until(lambda: "readiness probe does not say so" in AGENT.perform("monitor", ctx).reason)
     now[0] += 5.0
     assert AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED
+
+
+def test_nothing_is_told_of_a_service_that_does_not_wait_for_the_probe(
+    world: ScriptedCluster, context: Context
+) -> None:
+    add_service(world, SELECTOR)
+    world.kube.patch_merge(SERVICE.path("db", "default"), {"spec": {"publishNotReadyAddresses": True}})
+    add_pod_that_has_answered(world)
+    assert AGENT.perform("start", context("ip", "n1", timeout_s=1.0, **PARAMS)).rc is Ocf.OK
+    wait_until(lambda: AGENT.perform("monitor", context("ip", "n1", **PARAMS)) == ActionResult(Ocf.OK))
+
+
+@pytest.mark.parametrize(
+    ("state", "stopped", "left"),
+    [(PodState.CRASHING, "disk db", "active"), (PodState.CRASHING, "other", None), (PodState.READY, "db", None)],
+)
+def test_a_pod_that_keeps_crashing_and_is_stopped_next_keeps_its_label(
+    world: ScriptedCluster, context: Context, monkeypatch: pytest.MonkeyPatch, state: PodState, stopped: str, left: str
+) -> None:
+    add_service(world, SELECTOR)
+    add_pod(world, "n1")
+    assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+    monkeypatch.setattr("hamgr_agents.service.judge_pod", lambda _pod: Judgment(state, ""))
+    done = AGENT.perform("stop", replace(context("ip", "n1", **PARAMS), meta={ALSO_STOPPED: stopped}))
+    assert (done, role(world, "n1")) == (ActionResult(Ocf.OK), left)
 
 
 def test_lagging_endpoints_do_not_fail_a_stop(world: ScriptedCluster, context: Context) -> None:

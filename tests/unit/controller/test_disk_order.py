@@ -10,7 +10,7 @@ from fixtures.leader_world import World
 
 from hamgr.cib import history
 from hamgr.controller.transition.disk_order import disks_of
-from hamgr.executor.agent import STILL_CONFIGURED
+from hamgr.executor.agent import ALSO_STOPPED, STILL_CONFIGURED
 
 WITH_CLAIM = {
     "spec": {
@@ -104,6 +104,17 @@ def test_a_disk_that_is_renamed_beneath_its_pod_is_handed_over_without_a_restart
     world.settle()
     assert world.where("new") == [node]
     assert [text for code, text in world.told[told:] if code == "decision"] == []
+
+
+def test_the_stop_of_a_service_is_told_whether_its_pod_is_stopped_next() -> None:
+    clients = {"id": "clients", "agent": "service", "params": {"service": "db", "resource": "db"}}
+    for disabled, told in ((0, True), (1, False)):
+        members = [pod("db"), dict(clients)]
+        world = running({"group": "all", "members": members})
+        members[disabled]["meta"] = {"target-role": "Stopped"}
+        world.apply(text({"group": "all", "members": members}))
+        world.until(lambda world=world: bool(world.ops("stop", "clients")))
+        assert ("db" in world.ops("stop")[0].meta[ALSO_STOPPED].split()) is told
 
 
 def waits_for_the_stop_of(world: World, old: str, new: str) -> None:
