@@ -204,11 +204,14 @@ class ServiceAgent(Agent):
         service = ask_for(ctx, SERVICE, ctx.text("service"), ctx.text("namespace"))
         if service is None:
             return ActionResult(Ocf.OK) if ctx.flag("manage") else waiting(self._no_service(ctx))
-        ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: ctx.text("resource")}
-        pods = access(ctx).cache.list(POD, ctx.text("namespace"), labels=ours)
-        labels = [{}] if _serves_reads(ctx) else [{**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE} for pod in pods]
-        wrong = [_wrong_selector(ctx, service, each) for each in labels]
-        return waiting(wrong[0]) if wrong and all(wrong) else ActionResult(Ocf.OK)
+        labels = {}
+        if not _serves_reads(ctx):
+            pod = look_up(ctx, POD, pod_name(_active_instance(ctx), ctx.node), ctx.text("namespace"))
+            if pod is None:
+                return ActionResult(Ocf.OK)  # it runs elsewhere by now: the start will say
+            labels = {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE}
+        wrong = _wrong_selector(ctx, service, labels)
+        return waiting(wrong) if wrong else ActionResult(Ocf.OK)
 
     def _no_service(self, ctx: ActionContext) -> str:
         return f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist; create it, or set manage: true"

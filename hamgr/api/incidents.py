@@ -18,6 +18,7 @@ _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "dec
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _STOPS = ("stop", "demote")
+_DEGRADED = (190, 191)  # exit codes of a monitor: it serves all the same
 _SYNCED = "What an application had synced to its disk before it acknowledged it is there."
 
 Decision = Mapping[str, Any]
@@ -225,7 +226,7 @@ def _told(story: _Story, first: _Noted) -> Incident:
     return Incident(
         id=first.number,
         began=text_of(began),
-        ended=text_of(steps[-1].at),
+        ended=text_of(steps[-1].at if steps else first.at),
         cause=_cause(story, first),
         ordered=not story.is_unasked,
         nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
@@ -339,7 +340,7 @@ def _until(story: _Story, since: float, wanted: set[str]) -> float | None:
 
 def _promoted_at(story: _Story, since: float, instances: set[str]) -> float | None:
     """Since when one of a clone's instances is promoted again; None: none is."""
-    promoted, until = "", None
+    promoted, until = next((one.event.resource for one in story.ailing if one.event.resource in instances), ""), None
     for noted, serves in _turns(story, since, instances):
         is_back = noted.event.code == "recovered" and noted.event.resource == promoted
         if serves and (noted.task == "promote" or is_back):
@@ -359,6 +360,8 @@ def _turns(story: _Story, since: float, parts: set[str]) -> Iterator[tuple[_Note
         if event.resource not in parts or noted.at < since:
             continue
         if event.code in ("operation", "ailing", "recovered") and noted.task != "notify":
+            if event.data.get("rc") in _DEGRADED:
+                continue
             yield noted, event.level == "info" and noted.task not in _STOPS
         elif event.code == "decision" and event.data.get("source") in lost:
             yield noted, False
@@ -453,12 +456,14 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
             f"{text} Until then nothing that ran there is started elsewhere, so that no second writer does damage.",
             False,
         )
+    sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
+    of_sets, is_certain = _data_of_sets(story, sets, outages)
     for fence in proved.values():
-        if fence.level == "manual":
+        if fence.level == "manual" and is_certain:
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
             return f"{text}, no acknowledged write can have been lost. {_SYNCED}", False
-    if sets := {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}:
-        return _data_of_sets(story, sets, outages)
+    if sets:
+        return of_sets, is_certain
     if not story.fences and not any(map(interrupts, story.decisions)):
         return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
     why = "the old instance had ended before the next one began"

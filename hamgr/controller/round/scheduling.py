@@ -224,22 +224,23 @@ class Scheduling:
         return TransitionRun.of(number, walked, began, why, leader_id, limits, transition)
 
     def _promotions_first(self, transition: Transition) -> Transition:
-        refused = self._refusals.pending
+        configured, refused = self._cluster.configured, self._refusals.pending
         promoted = {action.resource for action in transition.actions if action.task == "promote"}
-        needless = {
-            action.resource
-            for action in transition.actions
-            if promoted and action.task == "stop" and self._may_run_on(action, promoted)
-        }
-        return stops_last(promotions_first(transition, refused), needless, refused)
+        transition = promotions_first(transition, refused)
+        for clone in sorted(
+            {configured.clones[name] for name in map(base_of, promoted) if configured.unique.get(name)}
+        ):
+            members = {name for name, its in configured.clones.items() if its == clone}
+            if members.isdisjoint(refused | self._refusals.kept_their_role):
+                stops = (a for a in transition.actions if a.task == "stop" and base_of(a.resource) in members)
+                needless = {action.resource for action in stops if self._may_run_on(action, promoted)}
+                transition = stops_last(transition, members, needless)
+        return transition
 
     def _may_run_on(self, stop: GraphAction, promoted: Collection[str]) -> bool:
         """Whether an instance of a set need not be stopped before one of these is promoted: it is a disk, or it can
         hand its role over as in a switchover."""
-        configured = self._cluster.configured
-        if stop.agent is None or stop.resource not in configured.primitives:
-            return False
-        if not configured.unique.get(base_of(stop.resource)):
+        if stop.agent is None or stop.resource not in self._cluster.configured.primitives:
             return False
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
         is_disk = holds_disk(self._cluster.agents, stop.agent, stop.params)

@@ -42,23 +42,20 @@ def promotions_first(transition: Transition, refused: Collection[str] = ()) -> T
     )
 
 
-def stops_last(transition: Transition, needless: Collection[str], refused: Collection[str] = ()) -> Transition:
-    """The transition without the stops that a promotion would wait for in vain; the same object where there are none.
+def stops_last(transition: Transition, members: Collection[str], needless: Collection[str]) -> Transition:
+    """The transition without the stops that a clone's promotion would wait for in vain; the same object where there are
+    none, or anything else waits for them.
 
-    needless: the instances that may run on while another one is promoted. refused: as in `promotions_first`.
+    members: the clone's primitives. needless: those of its instances that may run on while another one is promoted.
     """
     real = [action for action in transition.actions if action.kind != "pseudo"]
-    promotions = [action for action in real if action.task == "promote"]
-    clones = {base_of(action.resource) for action in promotions}
-    ours = [action for action in real if base_of(action.resource) in clones]
-    stops = {action.id for action in ours if action.task == "stop" and action.resource in needless}
-    if not stops or clones & set(refused) or any(action.task == "start" for action in ours):
+    ours = [action for action in real if base_of(action.resource) in members]
+    promoting = with_what_waits(transition.edges, (action.id for action in ours if action.task == "promote"))
+    put_off = {action.id for action in ours if action.task == "stop" and action.resource in needless} - promoting
+    behind = with_what_waits(transition.edges, put_off) - promoting - put_off
+    behind -= {action.id for action in ours if action.task in ("notify", "monitor")}
+    if not put_off or any(action.id in behind for action in real) or any(action.task == "start" for action in ours):
         return transition
-    promoting = with_what_waits(transition.edges, (action.id for action in promotions))
-    behind = with_what_waits(transition.edges, stops) - promoting
-    if any(action.id in behind and base_of(action.resource) not in clones for action in real):
-        return transition  # something else needs its room, and the promotion may need that
-    put_off = {action.id for action in ours if action.id in behind and action.task != "notify"}
     stopped = {action.resource for action in ours if action.task == "stop" and action.id not in put_off}
     if not stopped:
         put_off |= {action.id for action in ours if action.meta.get("notify_operation") == "stop"}

@@ -74,6 +74,11 @@ class Refusals:
         """The primitives, by their configured ids, whose promoted instance is not to be asked again yet."""
         return frozenset(name for name, (until, _) in self._rests.items() if self._clock() < until)
 
+    @property
+    def kept_their_role(self) -> frozenset[str]:
+        """Those of `resting`, and those whose rest is over, until something of them is promoted or demoted."""
+        return frozenset(self._rests)
+
     def look_again(self) -> None:
         """Something else has to wait for a moment: ask the scheduler again after the pause."""
         self._due = self._clock() + _PAUSE_S

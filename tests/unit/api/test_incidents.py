@@ -235,6 +235,25 @@ def test_a_set_is_down_from_the_loss_of_its_master_until_a_promotion_whatever_it
     assert (one.over, one.outages[0].took_s, one.data_certain) == (True, 592.0, True)
 
 
+def test_an_operators_word_that_the_node_was_off_hides_no_loss():
+    log = a_master_is_lost(Log())
+    promoted(log, 14, "db:1", "n2", "anna accepts to lose at least 3 transactions")
+    (one,) = incidents(log.events, [fence(11, level="manual")])
+    assert "at least 3 transactions" in one.data
+
+
+def test_a_fence_of_which_only_the_event_is_left_is_told():
+    log = Log()
+    log.add(11.7, "fence", "n1 fenced by level volume", "warning", "n1")
+    assert [one.cause for one in incidents(log.events, [])] == ["n1 fenced by level volume"]
+
+
+def test_what_is_degraded_serves():
+    log = a_crash()
+    log.add(14, "operation", "monitor of clients found it degraded", "warning", "n3", "clients", task="monitor", rc=190)
+    assert [one.outages[0].took_s for one in incidents(log.events, [fence(11.02)])] == [13.25]
+
+
 def test_a_master_that_refuses_its_demotion_was_not_interrupted():
     log = Log()
     of_set(log, 0, "db:0", "demote", "n1", "n1", "Promoted", "Unpromoted")
@@ -297,6 +316,14 @@ def test_an_outage_that_is_waited_out_is_an_incident(facts):
     (one,) = incidents(log.events, [])
     assert (one.cause, one.ordered, one.over, one.data_certain) == ("mariadb on n1 does not serve", False, True, True)
     assert [(outage.resource, outage.took_s) for outage in one.outages] == [("database", 41.0)]
+
+
+def test_a_switchover_that_is_refused_after_that_changes_nothing():
+    log = Log()
+    log.add(5, "ailing", "x", "warning", "n1", "db:0", whole="db-set", copies=True, role="Promoted")
+    log.add(8, "recovered", "db:0 serves again", node="n1", resource="db:0")
+    of_set(log, 9, "db:0", "demote", "n1", "n1", "Promoted", "Unpromoted")
+    assert [one.outages[0].took_s for one in incidents(log.events, [])] == [3.0]
 
 
 def test_it_is_none_where_another_instance_serves():
