@@ -59,6 +59,12 @@ def _delete(stage: DemoCluster) -> str:
     return name
 
 
+def _drain(stage: DemoCluster) -> str:
+    node = node_of(stage.active_pod())
+    stage.order("standby", node)
+    return node
+
+
 def _renew_pod(stage: DemoCluster) -> None:
     """So that its next crash is its first."""
     _move(stage)
@@ -165,6 +171,8 @@ CASES = {
     "second-crash": Case(_kill, before=_kill_and_await, rest_s=_CRASH_LOOP_S),
     "host": Case(_crash, _start, at_rest=True),
     "host-of-master": Case(_crash, _start, application=REPLICATED, at_rest=True),
+    "master-drained": Case(_drain, lambda stage, node: stage.order("unstandby", node), application=REPLICATED),
+    "master-deleted": Case(_delete, application=REPLICATED),
     "host-with-leader": Case(_crash_with_leader, _start, _move_to_leader),
     "host-with-etcd": Case(_crash_with_etcd, _start, etcd_members=3, at_rest=True),
     "api-away": Case(_api_away),
