@@ -94,7 +94,7 @@ def _order(*arguments: str) -> Callable[[DemoCluster], str]:
     """An operator's order, given beside the client that writes on."""
 
     def strike(stage: DemoCluster) -> str:
-        stage.later(0, lambda: stage.order(*arguments))
+        stage.order(*arguments)  # not later: on a busy machine the watch would be over before it has begun
         return " ".join(arguments)
 
     return strike
