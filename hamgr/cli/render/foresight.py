@@ -36,7 +36,7 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int]) -> Iterator[str]:
     for node in seen.fenced:
         yield f"  {node} is fenced"
     wholes = [one for one in seen.told if "whole" in one]
-    again = {(one["whole"], one["dest"]) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}
+    again = {(one["whole"], one.get("dest")) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}
     for one in wholes:
         name = str(one["whole"])
         if one["action"] == "start" and (name, one.get("dest")) in again:

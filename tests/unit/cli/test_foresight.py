@@ -1,0 +1,19 @@
+"""What would happen, in a few lines."""
+
+from __future__ import annotations
+
+from hamgr.cli.render.foresight import what_happens
+from hamgr.controller.state.foresight import Foresight
+
+
+def told(*changes: dict[str, str]) -> str:
+    return what_happens(Foresight((), {}, ("db",), tuple({"whole": "db", **each} for each in changes)), {"db": 7000})
+
+
+def test_a_group_that_gets_a_new_member_is_one_line() -> None:
+    new, old = {"action": "start", "dest": "n1"}, {"action": "restart", "source": "n1", "dest": "n1"}
+    assert told(new, old) == "  db restarts on n1, away for about 7 s"
+
+
+def test_what_is_stopped_for_good_is_not_away_for_a_while() -> None:
+    assert told({"action": "stop", "source": "n1"}) == "  db stops on n1"
