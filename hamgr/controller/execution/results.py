@@ -29,6 +29,7 @@ from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
+from hamgr.controller.tree import whole_of
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import AILING, PREFIXES, SAVED, SEED, is_in_step, without_attributes
@@ -257,7 +258,10 @@ class OperationResults:
         node, name = result.op.node, result.op.name
         if now and not before:
             text = f"{name} on {node} does not serve, and is given time: {now}"
-            told = {**part_of(self._cluster.cib(), name), "before_at": round(result.before_at, 3)}
+            told = {
+                **part_of(whole_of(self._cluster.configured.cib, name), name),
+                "before_at": round(result.before_at, 3),
+            }
             told |= {"role": "Promoted"} if result.rc is Ocf.RUNNING_PROMOTED else {}
             self._recorder.emit("ailing", text, level="warning", node=node, resource=name, **told)
         elif before and not now and result.rc in RUNS:

@@ -349,6 +349,8 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
 
 def _awaited_promotion(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> str:
     """The clone with whose promoted instance it has to run, and whose promotion was refused; empty: none."""
+    if not insight.refused:  # asked for each resource that is down, and a lost node may have had hundreds
+        return ""
     names = {resource.id, *(base_of(leaf.id) for leaf in primitives(resource))}
     own = (one for one in insight.constraints if isinstance(one, Colocation) and one.rsc in names)
     needed = {one.with_rsc for one in own if one.with_rsc_role in ("Promoted", "Master") and one.score >= INFINITY}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from hamgr.cib.model import Cib, Clone, Primitive
+from hamgr.cib.model import Cib, Clone, Primitive, Resource
 from hamgr.controller.tree import whole_of
 from hamgr.scheduler.transition import SummaryLine
 
@@ -31,7 +31,7 @@ def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
     dest = "" if line.action == "stop" else line.dest or line.node or line.source
     told = {
         "action": line.action,
-        **part_of(cib, line.resource),
+        **part_of(whole, line.resource),
         "source": source,
         "dest": dest,
         "role": line.role,
@@ -41,9 +41,8 @@ def facts(line: SummaryLine, cib: Cib) -> dict[str, Any]:
     return {name: value for name, value in told.items() if value}
 
 
-def part_of(cib: Cib, resource: str) -> dict[str, Any]:
-    """Of `facts`: whole and copies."""
-    whole = whole_of(cib, resource)
+def part_of(whole: Resource | None, resource: str) -> dict[str, Any]:
+    """Of `facts`: whole and copies. whole: as `whole_of` has found it."""
     return {"whole": resource if whole is None else whole.id, "copies": isinstance(whole, Clone)}
 
 
