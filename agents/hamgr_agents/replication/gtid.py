@@ -64,6 +64,15 @@ class Writers:
         before = {who: sequence for who, sequence in self.last.items() if sequence <= at.last.get(who[0], 0)}
         return Writers({who: sequence for who, sequence in before.items() if not is_mark(who[1])})
 
+    def at_most(self, at: Position) -> Writers:
+        """What somebody has of this history who has come to that position in it."""
+        cut = {who: min(sequence, at.last.get(who[0], 0)) for who, sequence in self.last.items()}
+        return Writers({who: n for who, n in cut.items() if n and (n == self.last[who] or not is_mark(who[1]))})
+
+    def position(self) -> Position:
+        """How far all of them together have come."""
+        return highest(Position({domain: sequence}) for (domain, _), sequence in self.last.items())
+
     def astray(self, server: int, began: Position) -> Writers:
         """What is here of after ``began`` and no part of the history that ``server`` has gone on with from there.
 

@@ -10,9 +10,20 @@ from dataclasses import dataclass, replace
 
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group, each_at_once, left
-from hamgr_agents.replication.gtid import Position, highest, new_mark
+from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
-from hamgr_agents.replication.recovery import CHOOSE, IF_LOST, Heard, Promote, Refuse, judge, left_behind, surpassing
+from hamgr_agents.replication.recovery import (
+    CHOOSE,
+    IF_LOST,
+    LOSS_ORDER,
+    SET_BACK,
+    Heard,
+    Promote,
+    Refuse,
+    judge,
+    left_behind,
+    surpassing,
+)
 from hamgr_agents.replication.settings import ACCOUNTS, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -188,14 +199,24 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
     for number, seen in found.items():
         if not seen.read_only:
             raise Refused(f"{told}: {group.name(number)} takes writes", number)
+    if set_back := _why_set_back(group, record, group.me, own):
+        raise Refused(set_back)
+    for number, seen in found.items():
         if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
-    if not own.written and record.disks.keys() - {group.me}:
-        why = "it has no binary log any more, as when a backup was restored, and another instance may have more"
-        raise Refused(f"{group.names[group.me]} is not promoted: {why}. To go on with its data: {group.loss_order}")
     has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
     if record.is_outdated(master_follows=own.replication is not None) and not has_not_begun:
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
+
+
+def _why_set_back(group: Group, record: SetRecord, master: int, seen: Seen) -> str:
+    """Of a master that lacks what it has had; empty: it does not. Somebody may have wanted that, so it takes an order
+    to promote another one in its place, too."""
+    if not record.is_set_back(seen.state, master_follows=seen.replication is not None):
+        return ""
+    told = f"{group.name(master)} lacks what it has had, up to {record.reached.position().shown()}, {SET_BACK}"
+    ways = "with that of another instance the later data go on, with its own they are given up"
+    return f"nobody is promoted: {told}. Name a node in {LOSS_ORDER}: {ways}"
 
 
 def _last_of(group: Group, master: int) -> Seen | None:
@@ -225,6 +246,10 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     in_s = _ALONE_S if handover is None else handover.until - time.time()
     until = min(until, time.monotonic() + in_s)
     has_all, own = False, look(session)
+    if set_back := _why_set_back(group, record, master, seen):
+        if not accepted_by:
+            raise Refused(set_back)
+        return _by_order(group, session, record, until, accepted_by)
     if group.me in record.unrelated or _have_parted(own, seen) or own.state.has_parted(seen.state):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
@@ -451,7 +476,8 @@ def _become_master(
             now = now.gone_back_to(group.me, group.copies())
         # Only after an ordinary promotion is it known that no disk has what the new history will number anew.
         mark = new_mark() if by_order or now.master is None or now.lacks_mark(seen.state) else 0
-        return now.promoted(group.me, alone, at, disk, unheard, seen.state, mark)
+        record = now.promoted(group.me, alone, at, disk, unheard, seen.state, mark)
+        return replace(record, reached=Writers() if seen.unlogged else seen.state)
 
     with ThreadPoolExecutor(1) as pool:  # a replica takes its time to part from its master, and so does the record
         stopped = pool.submit(stop_following, session)
@@ -547,8 +573,9 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             if handover_s is not None:
                 _hand_over(group, None)
             raise Refused(f"{group.names[group.me]} goes on as the master: {error}") from error
-        if stops:
-            _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
+        if stops and _hand_on(group, last, min(until, time.monotonic() + _ALONE_S)) and handover_s is None:
+            state = look(session).state.at_most(last)
+            group.update(lambda now: replace(now, reached=state) if now.master == group.me else now)
 
 
 def note_events(group: Group, session: Session, seen: Seen) -> None:
@@ -572,8 +599,8 @@ def _hand_over(group: Group, handover: Handover | None) -> None:
     group.update(lambda now: replace(now, handover=handover) if now.master == group.me else now)
 
 
-def _hand_on(group: Group, last: Position, until: float) -> None:
-    """Wait until another instance has received everything, or the time is up."""
+def _hand_on(group: Group, last: Position, until: float) -> bool:
+    """Wait until another instance has received everything, or the time is up; whether one has."""
 
     def has(number: int) -> Position:
         with Session(group.locate(number)) as session:
@@ -582,5 +609,6 @@ def _hand_on(group: Group, last: Position, until: float) -> None:
     while time.monotonic() < until:
         found = each_at_once(has, group.others()).values()
         if not found or any(isinstance(each, Position) and each.covers(last) for each in found):
-            return
+            return bool(found)
         time.sleep(_PAUSE_S)
+    return False

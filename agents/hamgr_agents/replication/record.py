@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from hamgr_agents.replication.gtid import Position, Writers, is_mark, position
+from hamgr_agents.replication.gtid import Position, Writers, is_mark, position, writers
 from hamgr_agents.replication.settings import server_id
 
 LOST = "what was on record of the set was lost"
@@ -55,6 +55,7 @@ class SetRecord:
     unrelated: Copies = field(default_factory=dict)  # whose data have another history than the master's: both may
     # have been written under one server_id, and then their GTIDs tell so only until the master has counted further
     mark: int = 0  # that this master's history gets before any write; 0: none
+    reached: Writers = field(default_factory=Writers)  # what the master has had on its disk, and another instance too
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -75,6 +76,11 @@ class SetRecord:
         master that is named here follows another instance: none does, but for the moment of its promotion, and then the
         one before it is on record as replaced."""
         return master_follows and not self.replaced
+
+    def is_set_back(self, state: Writers, *, master_follows: bool) -> bool:
+        """Whether the master, which has this state, lacks what it has had: a backup was restored on its disk, or the
+        storage has set that back. master_follows: as in `is_outdated`, which explains the same."""
+        return bool(self.reached.beyond(state)) and not self.is_outdated(master_follows=master_follows)
 
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
         """``number`` takes writes, and this did not know so. Nobody has to rejoin for that; each of the others may have
@@ -123,7 +129,7 @@ class SetRecord:
     def gone_on_without(self, numbers: Iterable[int], at: str, state: Writers, mark: int) -> SetRecord:
         """The master goes on by order, though these may have more. at, state, mark: as in `promoted`."""
         missed = {n: self._missed(n, state, mark, at) for n in {*self.unheard, *numbers}}
-        return replace(self, unheard=missed, mark=mark)
+        return replace(self, unheard=missed, mark=mark, reached=Writers())
 
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
@@ -201,6 +207,7 @@ class SetRecord:
             "replaced": {str(n): t for n, t in sorted(self.replaced.items())},
             "unheard": {str(n): t for n, t in sorted(self.unheard.items())},
             "mark": self.mark,
+            "reached": str(self.reached),
             "anew": self.anew,
             "handover": (
                 None
@@ -243,6 +250,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             replaced={int(n): str(t) for n, t in (value.get("replaced") or {}).items()},
             unheard={int(n): str(t) for n, t in (value.get("unheard") or {}).items()},
             mark=int(value.get("mark") or 0),
+            reached=writers(value.get("reached") or ""),
             anew=bool(value.get("anew")),
             handover=Handover(int(handover[0]), str(handover[1]), float(handover[2])) if handover else None,
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},

@@ -20,6 +20,8 @@ IF_LOST = "Only if that is lost for good"
 """With which the way out of waiting for a disk begins."""
 CHOOSE = f"{LOSS_ORDER} goes on with the one on NODE: take the one that was the master last"
 """What to do where instances have parted, and nothing tells which of them clients have written to."""
+SET_BACK = "as when a backup was restored or a disk was set back"
+"""How an instance comes to lack what it has had."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +138,10 @@ def _by_marks(record: SetRecord, number: int, heard: Mapping[int, Heard]) -> Hea
 
 def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]) -> int | None:
     """Where an operator has chosen ``me``, which has applied all: the furthest of those that have all its transactions
-    and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that."""
+    and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that. A
+    master that was set back is chosen for having less."""
+    if record.master == me and record.is_set_back(own.state, master_follows=own.replication is not None):
+        return None
     has = own.kept()
     given_up = set() if me in record.unrelated else {*record.replaced, *record.unheard}
 
@@ -180,6 +185,8 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     absent = [missing.get(number, f"instance {number}") for number in sorted(record.armed - heard.keys())]
     if absent:
         return f"{' and '.join(absent)} may have acknowledged more: awaiting it, or the disk of {master}"
+    if not highest(each.has for each in heard.values()).covers(had := record.reached.position()):
+        return f"the disk of {master} is awaited: no replica has what one has had, up to {had.shown()}, {SET_BACK}"
     return ""
 
 

@@ -10,7 +10,7 @@ from math import inf
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
-from hamgr_agents.replication.gtid import Writers
+from hamgr_agents.replication.gtid import Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.recovery import CHOOSE
 from hamgr_agents.replication.settings import report_host, server_id
@@ -44,6 +44,8 @@ _FOREIGN = ("not in the master's binlog", "missing the GTID", "has diverged", "h
 _TURNS_S = 30.0
 """For how long a foreign replica with an instance's server_id counts after it was seen: the two drop each other in
 turns, each of which lasts up to 10 s."""
+_REACHED_S = 60.0
+"""How often it goes on record how far a set has come."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -133,6 +135,7 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
+            _note_reached(group, record, seen, replicas, since)
             return replace(_missing(record, seen, replicas), alone=alone, foreign=foreign)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
@@ -141,6 +144,18 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
     why = group.record().alone
     return State(why, alone=bool(why), foreign=foreign)
+
+
+def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[int, Replica], since: Since) -> None:
+    """Keep `SetRecord.reached` up. What a replica has received is on the master's disk; what it has only written need
+    not be yet."""
+    has = highest(each.has for number, each in replicas.items() if number in record.armed and each.receives())
+    state = seen.state.at_most(has)
+    is_reset = bool(record.reached.beyond(seen.state))  # while it took writes: somebody has said RESET MASTER
+    what = f"{group.names[group.me]} is beyond {record.reached}"
+    if is_reset or record.reached.lacks_marks(state) or since(what, bool(state.beyond(record.reached))) > _REACHED_S:
+        reached = state if is_reset else record.reached.joined(state)
+        group.update(lambda now: replace(now, reached=reached) if now == record else now)
 
 
 def _foreign(group: Group, record: SetRecord, session: Session, since: Since) -> str:
@@ -314,8 +329,8 @@ def tend_replica(group: Group, since: Since) -> State:
         return _state(group, record, seen, since, f"the master does not answer ({said(error)})")
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
         return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
-    if master.read_only and not group.has_its_disk(record, record.master):  # what that lacks is not errant
-        state = _state(group, record, seen, since, "the former master has another disk now")
+    if master.read_only and (why := _why_master_lacks(group, record, record.master, master)):  # that is not errant
+        state = _state(group, record, seen, since, why)
         return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
     if record.is_outdated(master_follows=master.replication is not None):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
@@ -353,6 +368,14 @@ def tend_replica(group: Group, since: Since) -> State:
     elif not master.read_only:
         _note_disk(group, record, seen)
     return _state(group, record, seen, since, "")
+
+
+def _why_master_lacks(group: Group, record: SetRecord, master: int, seen: Seen) -> str:
+    """Why the master may lack what it has had; empty: it does not."""
+    if not group.has_its_disk(record, master):
+        return "the former master has another disk now"
+    is_set_back = record.is_set_back(seen.state, master_follows=seen.replication is not None)
+    return "the master's data were set back" if is_set_back else ""
 
 
 def _apart(record: SetRecord, number: int, seen: Seen, master: Seen) -> Writers:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
-from fixtures.databases import Database, needs_mariadb, write
+from fixtures.databases import Database, backup, needs_mariadb, restore, write
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion
@@ -18,21 +17,6 @@ from hamgr_agents.replication.promotion import Refused
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
 Databases = Callable[[int], list[Database]]
-
-
-def backup(of: Database) -> Path:
-    to = of.home / "backup"
-    login = ["--host=127.0.0.1", f"--port={of.port}", "--user=root", "--password=secret", f"--datadir={of.data}"]
-    for step in (["--backup", *login], ["--prepare"]):
-        command = ["mariadb-backup", "--no-defaults", *step, f"--target-dir={to}"]
-        subprocess.run(command, check=True, capture_output=True)
-    return to
-
-
-def restore(database: Database, saved: Path) -> None:
-    database.kill()
-    shutil.rmtree(database.data)
-    shutil.copytree(saved, database.data)
 
 
 def switched_over(databases: Databases) -> ReplicatedSet:
@@ -258,25 +242,3 @@ def test_a_backup_that_is_kept_out_is_not_awaited_in_a_failover(databases: Datab
     made.gone = {0}
     made.promote(1)
     assert second.ids() == set(range(1, 10))
-
-
-def test_a_backup_on_the_disk_of_the_master_takes_an_order(databases: Databases) -> None:
-    """It wrote its mark again, so that the replica joined with other rows, and was promoted without the new ones."""
-    made = started(databases, 2)
-    first, second = made.databases
-    write(first, range(1, 10))
-    wait_until(lambda: 9 in second.ids())
-    saved = backup(second)
-    write(first, range(10, 15))
-    second.kill()
-    restore(first, saved)
-    first.start()
-    made.gone = {1}
-    with pytest.raises(Refused, match=r"it has no binary log any more.*accept-loss"):
-        made.promote(0)
-    assert made.promote(0, accepted_by="anna").lost
-    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
-    write(first, range(100, 130))
-    second.start()
-    made.gone = set()
-    assert "kept out" in made.tend(1).told

@@ -19,8 +19,10 @@ import pytest
 from fixtures.databases import Database, needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
+from hamgr_agents.replication import tending
 from hamgr_agents.replication.group import Away
 from hamgr_agents.replication.promotion import Refused, check_successor
+from hamgr_agents.replication.recovery import SET_BACK
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.tending import tend_master, tend_replica
 from hamgr_agents.sql import Session
@@ -227,7 +229,10 @@ class Walk:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_no_history_loses_a_row_unannounced(databases: Callable[[int], list[Database]], seed: int) -> None:
+def test_no_history_loses_a_row_unannounced(
+    databases: Callable[[int], list[Database]], seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tending, "_REACHED_S", 0.0)
     chance = random.Random(seed)
     walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance, loses_disks=seed % 2 == 1)
     walk.made.copies = False
@@ -236,5 +241,6 @@ def test_no_history_loses_a_row_unannounced(databases: Callable[[int], list[Data
     try:
         for _ in range(STEPS):
             walk.step()
+        assert not any(SET_BACK in line for line in walk.told), "no disk was: each snapshot has made a new one"
     finally:  # shown when it fails
         print(f"HAMGR_SEED={seed}, {len(walk.made.databases)} instances", *walk.told, walk.made.record, sep="\n")

@@ -1,0 +1,146 @@
+"""An instance that has its old disk, and earlier data on it: a backup was restored, or the storage has set it back."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+
+import pytest
+from fixtures.databases import Database, backup, needs_mariadb, restore, write
+from fixtures.replicated_set import ReplicatedSet, started
+from fixtures.waiting import wait_until
+from hamgr_agents.replication import tending
+from hamgr_agents.replication.promotion import Refused
+
+pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
+Databases = Callable[[int], list[Database]]
+EARLIER, LATER = range(1, 10), range(10, 15)
+REFUSED = r"nobody is promoted: db:0 lacks what it has had, up to 0-\*-\d+, .*accept-loss"
+
+
+def with_earlier_rows(databases: Databases) -> ReplicatedSet:
+    made = started(databases, 2)
+    write(made.databases[0], EARLIER)
+    wait_until(lambda: EARLIER[-1] in made.databases[1].ids())
+    return made
+
+
+def write_for_a_minute(made: ReplicatedSet, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(made.databases[0], LATER)
+    monkeypatch.setattr(tending, "_REACHED_S", 0.0)
+    wait_until(lambda: made.tend(0) and made.record.reached == made.look(0).state)
+
+
+def set_back(databases: Databases, monkeypatch: pytest.MonkeyPatch, how: str) -> ReplicatedSet:
+    """Both were killed, and the master runs again without the later rows."""
+    made = with_earlier_rows(databases)
+    first, second = made.databases
+    if how == "storage":
+        first.take_snapshot()
+    saved = first.home / "snapshot" if how == "storage" else backup(first if how == "own backup" else second)
+    write_for_a_minute(made, monkeypatch)
+    second.kill()
+    restore(first, saved)
+    first.start()
+    if how == "backup, and a statement":
+        first.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "FLUSH PRIVILEGES")
+    made.gone = {1}
+    return made
+
+
+@pytest.mark.parametrize("how", ["backup, and a statement", "storage"])
+def test_a_master_that_was_set_back_takes_an_order(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, how: str
+) -> None:
+    """It went on, the replica joined with other rows, and was promoted without the new ones."""
+    made = set_back(databases, monkeypatch, how)
+    first, second = made.databases
+    with pytest.raises(Refused, match=REFUSED):
+        made.promote(0)
+    assert made.promote(0, accepted_by="anna").lost
+    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
+    write(first, range(100, 130))
+    second.start()
+    made.gone = set()
+    assert "kept out" in made.tend(1).told
+    made.demote(0, handover_s=None)
+    made.promote(0)
+
+
+@pytest.mark.parametrize(
+    ("how", "chosen"),
+    [
+        ("storage", 0),
+        ("storage", 1),
+        pytest.param("own backup", 0, marks=pytest.mark.long),
+        pytest.param("backup, and a statement", 1, marks=pytest.mark.long),
+    ],
+)
+def test_the_order_chooses_between_the_earlier_data_and_the_later(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, how: str, chosen: int
+) -> None:
+    """The replica was told to be errant, and an order for the master passed to it."""
+    made = set_back(databases, monkeypatch, how)
+    made.databases[1].start()
+    made.gone = set()
+    assert made.tend(1).told == "the master's data were set back"
+    for number in (0, 1):
+        with pytest.raises(Refused, match=REFUSED) as refused:
+            made.promote(number)
+        assert refused.value.better is None
+    assert bool(made.promote(chosen, accepted_by="anna").lost) == (chosen == 0 or "statement" in how)
+    assert made.databases[chosen].ids() == {*EARLIER, *(LATER if chosen else ())}
+    if (how, chosen) == ("storage", 1):
+        made.settle()
+        assert made.databases[0].ids() == {*EARLIER, *LATER}
+    else:
+        assert "kept out" in made.tend(1 - chosen).told
+
+
+def test_a_replica_that_was_set_back_is_not_promoted(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It was, as one that has all that was acknowledged."""
+    made = with_earlier_rows(databases)
+    first, second = made.databases
+    second.take_snapshot()
+    write_for_a_minute(made, monkeypatch)
+    first.kill()
+    second.restore()
+    second.start()
+    made.gone = {0}
+    with pytest.raises(Refused, match=r"the disk of db:0 is awaited: no replica has what one has had.*set back"):
+        made.promote(1)
+    first.start()
+    made.gone = set()
+    made.promote(0)
+    made.settle()
+    assert second.ids() == {*EARLIER, *LATER}
+
+
+def test_of_a_set_that_was_disabled_the_last_transaction_is_missed(databases: Databases) -> None:
+    made = with_earlier_rows(databases)
+    first = made.databases[0]
+    first.take_snapshot()
+    write(first, LATER[:1])
+    made.demote(0, handover_s=None, stops=True)
+    first.restore()
+    first.start()
+    with pytest.raises(Refused, match=REFUSED):
+        made.promote(0)
+
+
+def test_a_master_that_has_begun_its_binary_log_anew_goes_on(databases: Databases) -> None:
+    made = with_earlier_rows(databases)
+    first, second = made.databases
+    made.tend(0)
+    assert made.record.reached
+    second.kill()
+    made.gone = {1}
+    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
+    first.kill()
+    first.start()
+    made.promote(0)
+    first.sql("RESET MASTER")
+    made.tend(0)
+    first.kill()
+    first.start()
+    made.promote(0)
