@@ -49,7 +49,7 @@ class Result:
     migrate_target: str = ""
     notify_type: str = ""  # of a notify: pre, post
     notify_operation: str = ""
-    renewed: bool = False  # of a find: the instance was brought there, and what had failed before is over
+    brought_by: str = ""  # of a find: "start", and what had failed before is over; "demote", and it is not
 
     @property
     def is_probe(self) -> bool:
@@ -118,7 +118,7 @@ def record_result(state: NodeState, result: Result, start_failure_is_fatal: bool
     if result.operation == "cancel":
         return state
     record = to_record(result)
-    entries = [_start_before(result), record] if result.renewed else [record]
+    entries = [_brought(result), record] if result.brought_by else [record]
     if result.failed and result.operation not in ("migrate_to", "migrate_from", "notify"):
         failure = replace(record, id=f"{result.resource}_last_failure_0")
         entries = [failure] if result.interval_ms else [record, failure]
@@ -129,7 +129,7 @@ def record_result(state: NodeState, result: Result, start_failure_is_fatal: bool
 
 
 def _renewal(resource: str) -> str:
-    """The id of the record by which failures of before are over."""
+    """The id of the record that tells how an instance was brought to where it is found."""
     return f"{resource}_renewed_0"
 
 
@@ -159,11 +159,17 @@ def _stop_taken_back(entry: ResourceHistory) -> ResourceHistory:
     return before if is_known_to_run else _assumed_running(entry)
 
 
-def _start_before(found: Result) -> OpRecord:
-    """A successful start at the same moment as a find: by a probe alone the scheduler would not forget what has failed
-    before, and have it repaired again, for ever."""
-    start = replace(found, operation="start", rc=0, target_rc=0, status=DONE, exec_time=0, exit_reason="")
-    return replace(to_record(start), id=_renewal(found.resource))
+def _brought(found: Result) -> OpRecord:
+    """A successful operation at the same moment as a find: by a probe alone the scheduler would not forget what has
+    failed before, and have it repaired again, for ever."""
+    done = replace(found, operation=found.brought_by, rc=0, target_rc=0, status=DONE, exec_time=0, exit_reason="")
+    return replace(to_record(done), id=_renewal(found.resource))
+
+
+def awaits_stop(state: NodeState, resource: str) -> bool:
+    """Whether the last that was done to an instance is a demotion which a stop was to follow. Its agent may have left
+    the rest to that."""
+    return any(op.id == _renewal(resource) and op.operation == "demote" for h in state.resources for op in h.ops)
 
 
 def with_entry(state: NodeState, result: Result) -> NodeState:

@@ -396,4 +396,4 @@ class Leader:
         elif run.graph.failed or run.has_fenced:
             self._transitions.ask_again(f"transition {run.number} could not be completed")
         else:  # asked again at once, the scheduler would say the same for ever
-            log.error("transition_cannot_be_walked", number=run.number, waiting=run.graph.waiting)
+            self._recorder.emit("transition_stuck", run.why_stuck(), level="error", number=run.number)

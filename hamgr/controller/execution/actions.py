@@ -108,7 +108,9 @@ class TransitionActions:
         else:  # with its digests: a record without them is taken for one of another definition
             begun = replace(self._recurring[result.op.identity], call_id=self._cluster_state.next_call_id())
         done = concluded(begun, as_expected(self._agents, result, begun))
-        return in_its_role(done, history.last_start(self._cluster_state.state(done.node), done.resource))
+        planned = run.transition.actions if run is not None and done.operation == "demote" else ()
+        stops = any((each.task, each.entry, each.node) == ("stop", done.resource, done.node) for each in planned)
+        return in_its_role(done, history.last_start(self._cluster_state.state(done.node), done.resource), stops=stops)
 
     def operation(self, run: TransitionRun, action: GraphAction) -> Op:
         """An action as the executor takes it: what ends an instance by what is on record of its start."""

@@ -17,6 +17,7 @@ from hamgr.controller.fencing.released import proofs_needed, waiting_for_it
 from hamgr.controller.fencing.targets import claims, patterns
 from hamgr.controller.state.cluster import attributes_of
 from hamgr.controller.transition.disk_order import disks_of
+from hamgr.controller.transition.graph import following
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import VolumeRef
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -37,14 +38,12 @@ class Wait:
 
 def waits(file: ClusterFile, cib: Cib, transition: Transition, now: int) -> Iterator[Wait]:
     """Each start that is ordered after a fence, by fence. now: seconds since the epoch."""
-    following: dict[int, list[int]] = defaultdict(list)
-    for first, then in transition.edges:
-        following[first].append(then)
+    after = following(transition.edges)
     for fence in (action for action in transition.actions if action.task == "stonith"):
         needed = {}
         if _releases_early(file, cib, fence.node):
             needed = proofs_needed(cib, file.agents, fence.node, _volumes(file, cib, fence.node, now))
-        held = _held(transition, fence, following, needed)
+        held = _held(transition, fence, after, needed)
         for start in (a for a in transition.actions if a.id in held and _is_start(a)):
             disks = () if None in held[start.id] else tuple(sorted(disk for disk in held[start.id] if disk))
             yield Wait(fence.node, start.resource, start.node, disks)
@@ -59,7 +58,7 @@ def _is_start(action: GraphAction) -> bool:
 def _held(
     transition: Transition,
     fence: GraphAction,
-    following: Mapping[int, list[int]],
+    after: Mapping[int, list[int]],
     needed: Mapping[str, frozenset[str]],
 ) -> dict[int, set[str | None]]:
     """What each action after a fence waits for, itself or by what comes before it: disks, and None for all of it."""
@@ -67,13 +66,13 @@ def _held(
     early = set(waiting_for_it(transition, needed))
     held: dict[int, set[str | None]] = defaultdict(set)
     news: list[tuple[int, set[str | None]]] = [
-        (then, {*needed[resources[then]]} if then in early else {None}) for then in following[fence.id]
+        (then, {*needed[resources[then]]} if then in early else {None}) for then in after[fence.id]
     ]
     while news:
         action, awaited = news.pop()
         if not awaited <= held[action]:
             held[action] |= awaited
-            news += ((then, awaited) for then in following[action])
+            news += ((then, awaited) for then in after[action])
     return held
 
 

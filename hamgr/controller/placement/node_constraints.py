@@ -43,7 +43,7 @@ _NOT_ASKED = (
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
 )  # those hamgr judges itself
-_UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent", "notify")
+_UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent")
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,7 +254,8 @@ def runs_well(state: NodeState, ids: Collection[str]) -> bool:
 
 
 def _newest(ops: Sequence[OpRecord]) -> OpRecord | None:
-    return max(ops, key=lambda op: op.call_id, default=None)
+    """A notification says nothing of how an instance fares."""
+    return max((op for op in ops if op.operation != "notify"), key=lambda op: op.call_id, default=None)
 
 
 def _is_fine(op: OpRecord) -> bool:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import structlog
 
+from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.controller.apart import NotYet
@@ -22,10 +23,11 @@ from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.disk_order import extra_edges, holds_disk
 from hamgr.controller.transition.followers import followed
+from hamgr.controller.transition.graph import walkable
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
 from hamgr.controller.transition.probing import probes_first
-from hamgr.controller.transition.promotions_first import promotions_first, stops_last
+from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
@@ -223,24 +225,31 @@ class Scheduling:
         began, leader_id = self._parts.clock(), self._parts.leader_id
         return TransitionRun.of(number, walked, began, why, leader_id, limits, transition)
 
-    def _promotions_first(self, transition: Transition) -> Transition:
-        configured, refused = self._cluster.configured, self._refusals.pending
-        promoted = {action.resource for action in transition.actions if action.task == "promote"}
-        transition = promotions_first(transition, refused)
-        for clone in sorted(
-            {configured.clones[name] for name in map(base_of, promoted) if configured.unique.get(name)}
-        ):
+    def _promotions_first(self, whole: Transition) -> Transition:
+        configured, refused, transition = self._cluster.configured, self._refusals.pending, whole
+        promotes = {
+            action.id: action.resource for action in whole.actions if (action.kind, action.task) == ("rsc", "promote")
+        }
+        for clone in sorted({configured.clones.get(base_of(name), "") for name in promotes.values()} - {""}):
             members = {name for name, its in configured.clones.items() if its == clone}
-            if members.isdisjoint(refused | self._refusals.kept_their_role):
+            transition = starts_last(transition, clone, members, refused=not members.isdisjoint(refused))
+            if all(map(configured.unique.get, members)) and members.isdisjoint(
+                refused | self._refusals.kept_their_role
+            ):
                 stops = (a for a in transition.actions if a.task == "stop" and base_of(a.resource) in members)
-                needless = {action.resource for action in stops if self._may_run_on(action, promoted)}
-                transition = stops_last(transition, members, needless)
-        return transition
+                needless = {action.resource for action in stops if self._may_run_on(action, promotes.values())}
+                transition = stops_last(transition, clone, members, needless)
+        if transition is whole:
+            return whole
+        # For promotions that never come to their turn the rest would be put off in each round anew.
+        return transition if promotes.keys() & walkable(transition.actions, transition.edges) else whole
 
     def _may_run_on(self, stop: GraphAction, promoted: Collection[str]) -> bool:
         """Whether an instance of a set need not be stopped before one of these is promoted: it is a disk, or it can
         hand its role over as in a switchover."""
         if stop.agent is None or stop.resource not in self._cluster.configured.primitives:
+            return False
+        if history.awaits_stop(self._cluster_state.state(stop.node), stop.entry):
             return False
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
         is_disk = holds_disk(self._cluster.agents, stop.agent, stop.params)

@@ -45,23 +45,24 @@ def as_expected(agents: Registry, result: OpResult, expected: Result) -> OpResul
     return result
 
 
-def in_its_role(done: Result, started: Started | None) -> Result:
+def in_its_role(done: Result, started: Started | None, *, stops: bool = False) -> Result:
     """A promotion or demotion of a globally-unique clone's instance as a find: it runs in this role, and by the
     definition with which it was started.
 
     Pacemaker keeps one record, with the parameters of the last operation. A definition that has changed since the start
-    would look as if it were in force, and the instance would never be restarted by it. Failures of before are over, as
-    they are for Pacemaker after a promotion or demotion.
+    would look as if it were in force, and the instance would never be restarted by it. Failures of before are over, but
+    for a demotion that a stop is to follow (``stops``): that may be the first step of their repair.
     """
     rc = {"promote": _PROMOTED_RC, "demote": 0}.get(done.operation)
     if rc is None or done.failed or started is None or not started.digest or number_of(done.resource) is None:
         return done
-    return found_in_role(done, rc, started)
+    found = found_in_role(done, rc, started)
+    return replace(found, brought_by="demote") if stops and done.operation == "demote" else found
 
 
 def found_in_role(done: Result, rc: int, started: Started | None) -> Result:
     """A promotion or demotion as a find: what a probe would say now, of what runs by the definition of its start."""
-    return by_its_start(replace(done, operation="monitor", renewed=True, rc=rc, target_rc=rc), started)
+    return by_its_start(replace(done, operation="monitor", brought_by="start", rc=rc, target_rc=rc), started)
 
 
 def by_its_start(looked: Result, started: Started | None) -> Result:

@@ -109,12 +109,28 @@ class TransitionGraph:
         return not (self._in_flight or self._waiting or self._failed)
 
 
-def with_what_waits(edges: Iterable[tuple[int, int]], first: Iterable[int]) -> set[int]:
-    """Some actions and all that come after them. edges: (first action, then action)."""
+def walkable(actions: Iterable[GraphAction], edges: Iterable[tuple[int, int]]) -> set[int]:
+    """The actions that come to their turn if nothing fails."""
+    graph, found = TransitionGraph(actions, edges), set()
+    while ready := graph.ready():
+        for action_id in ready:
+            graph.fire(action_id)
+            graph.confirm(action_id)
+        found.update(ready)
+    return found
+
+
+def following(edges: Iterable[tuple[int, int]]) -> dict[int, list[int]]:
+    """Of any action, those that wait for it directly. edges: (first action, then action)."""
     after: dict[int, list[int]] = defaultdict(list)
-    for one, then in edges:
-        after[one].append(then)
-    found = set(first)
+    for first, then in edges:
+        after[first].append(then)
+    return after
+
+
+def with_what_waits(edges: Iterable[tuple[int, int]], first: Iterable[int]) -> set[int]:
+    """Some actions and all that come after them."""
+    after, found = following(edges), set(first)
     left = list(found)
     while left:
         new = [then for then in after[left.pop()] if then not in found]

@@ -7,10 +7,10 @@ else has to happen before it: no stop or demotion elsewhere, no fence, no probe.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of
+from hamgr.controller.transition.graph import with_what_waits
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _BELONG_TO_IT = ("cancel", "notify")  # monitors of the role that ends, and what the other instances are told
@@ -61,13 +61,5 @@ def told(action: GraphAction) -> str:
 
 
 def _before(transition: Transition, action: GraphAction) -> list[GraphAction]:
-    first_of: dict[int, list[int]] = defaultdict(list)
-    for first, then in transition.edges:
-        first_of[then].append(first)
-    seen, waiting = set[int](), [action.id]
-    while waiting:
-        for first in first_of[waiting.pop()]:
-            if first not in seen:
-                seen.add(first)
-                waiting.append(first)
+    seen = with_what_waits(((then, first) for first, then in transition.edges), [action.id]) - {action.id}
     return [each for each in transition.actions if each.id in seen]

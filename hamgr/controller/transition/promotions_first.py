@@ -8,53 +8,58 @@ transition in, transition out.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.instances import base_of
 from hamgr.cib.roles import PROMOTED, UNPROMOTED
-from hamgr.controller.transition.graph import nearest, with_what_waits
+from hamgr.controller.transition.graph import following, nearest, with_what_waits
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
+_ASIDES = ("notify", "monitor", "cancel")  # nobody orders anything by these
 
-def promotions_first(transition: Transition, refused: Collection[str] = ()) -> Transition:
-    """The transition without the starts that a promotion would wait for; the same object where there are none.
 
-    refused: primitives of which an instance has refused its promotion, and may do so again. There the starts go on
-    beside the promotion: what is missing may be on their disks, and whichever is there first takes over.
+def starts_last(transition: Transition, clone: str, members: Collection[str], *, refused: bool = False) -> Transition:
+    """The transition without the starts that a clone's promotion would wait for, nor what else waits for those; the
+    same object where there are none, or a promotion or a fence waits for that.
+
+    members: the clone's primitives. refused: an instance has refused its promotion, and may do so again. Then the
+    starts go on beside it: what is missing may be on their disks, and whichever is there first takes over.
     """
-    chosen = [a for a in transition.actions if a.kind == "rsc" and number_of(a.resource) is not None]
-    started = {action.resource for action in chosen if action.task == "start"}
-    promoted = {action.resource for action in chosen if action.task == "promote"} - started
-    clones = {base_of(resource) for resource in promoted}
-    put_off = {resource for resource in started if base_of(resource) in clones}
-    if not put_off:
+    ours = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) in members]
+    started = {action.resource for action in ours if action.task == "start"}
+    promotes = {action.id for action in ours if action.task == "promote" and action.resource not in started}
+    if not started or not promotes:
         return transition
-    begun = {action.id for action in chosen if _begins(action, put_off, clones)}
-    if clones & set(refused):
-        return replace(transition, edges=_apart(transition.edges, begun))
+    begun = {action.id for action in ours if _begins(action, started)}
+    waiting = _waiting_for(transition, begun, clone, members)
+    if refused:
+        after, others = following(transition.edges), waiting - begun
+        kept = [edge for edge in transition.edges if edge[0] not in begun]
+        # Also where something else, such as the clone's own start, has stood between them.
+        kept += [(first, then) for first in sorted(begun) for then in sorted(nearest(after, first, begun | others))]
+        return replace(transition, edges=tuple(kept))
+    gone = begun | with_what_waits(transition.edges, waiting)
+    if promotes & gone or any(action.task == "stonith" and action.id in gone for action in transition.actions):
+        return transition
     return replace(
         transition,
-        actions=tuple(action for action in transition.actions if action.id not in begun),
-        edges=tuple(edge for edge in transition.edges if edge[0] not in begun and edge[1] not in begun),
-        summary=tuple(_left_of(transition.summary, put_off)),
+        actions=tuple(action for action in transition.actions if action.id not in gone),
+        edges=tuple(edge for edge in transition.edges if gone.isdisjoint(edge)),
+        summary=tuple(_left_of(transition, gone)),
     )
 
 
-def stops_last(transition: Transition, members: Collection[str], needless: Collection[str]) -> Transition:
+def stops_last(transition: Transition, clone: str, members: Collection[str], needless: Collection[str]) -> Transition:
     """The transition without the stops that a clone's promotion would wait for in vain; the same object where there are
     none, or anything else waits for them.
 
     members: the clone's primitives. needless: those of its instances that may run on while another one is promoted.
     """
-    real = [action for action in transition.actions if action.kind != "pseudo"]
-    ours = [action for action in real if base_of(action.resource) in members]
+    ours = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) in members]
     promoting = with_what_waits(transition.edges, (action.id for action in ours if action.task == "promote"))
     put_off = {action.id for action in ours if action.task == "stop" and action.resource in needless} - promoting
-    behind = with_what_waits(transition.edges, put_off) - promoting - put_off
-    behind -= {action.id for action in ours if action.task in ("notify", "monitor")}
-    if not put_off or any(action.id in behind for action in real) or any(action.task == "start" for action in ours):
+    if not put_off or any(a.task == "start" for a in ours) or _waiting_for(transition, put_off, clone, members):
         return transition
     stopped = {action.resource for action in ours if action.task == "stop" and action.id not in put_off}
     if not stopped:
@@ -68,11 +73,19 @@ def stops_last(transition: Transition, members: Collection[str], needless: Colle
     )
 
 
+def _waiting_for(transition: Transition, put_off: Collection[int], clone: str, members: Collection[str]) -> set[int]:
+    """The real actions that wait for these by another way than through the clone's promotion, which alone may pass
+    them. Without the clone's own monitors and notifications."""
+    own = [action for action in transition.actions if action.resource == clone or base_of(action.resource) in members]
+    passes = {action.id for action in own if action.task == "promote" or action.key == f"{clone}_pre_notify_promote_0"}
+    behind = with_what_waits((edge for edge in transition.edges if edge[1] not in passes), put_off)
+    behind -= {*put_off, *(action.id for action in own if action.task in _ASIDES)}
+    return {action.id for action in transition.actions if action.id in behind and action.kind != "pseudo"}
+
+
 def _around(edges: Collection[tuple[int, int]], gone: Collection[int]) -> tuple[tuple[int, int], ...]:
     """The edges without these actions: what has waited for one of them waits for what that had waited for."""
-    behind: dict[int, list[int]] = defaultdict(list)
-    for first, then in edges:
-        behind[first].append(then)
+    behind = following(edges)
     left = {each for edge in edges for each in edge}.difference(gone)
     return tuple((first, then) for first in sorted(left) for then in sorted(nearest(behind, first, left)))
 
@@ -85,30 +98,21 @@ def _only_demoted(summary: Iterable[SummaryLine], runs_on: Collection[str]) -> I
             yield SummaryLine("demote", line.resource, role=PROMOTED, next_role=UNPROMOTED, source=line.node)
 
 
-def _left_of(summary: Iterable[SummaryLine], put_off: Collection[str]) -> Iterator[SummaryLine]:
-    """What is not started again is stopped all the same."""
-    for line in summary:
-        if line.task or line.resource not in put_off:
+def _left_of(transition: Transition, gone: Collection[int]) -> Iterator[SummaryLine]:
+    """The summary without these actions. What is not started again is stopped all the same."""
+    told = [action for action in transition.actions if action.task not in _ASIDES]
+    goes_on = {action.resource for action in told if action.id not in gone}
+    put_off = {(action.resource, action.task) for action in told if action.id in gone}
+    untouched = {resource for resource, _ in put_off} - goes_on
+    for line in transition.summary:
+        if line.task or (line.resource not in untouched and (line.resource, "start") not in put_off):
             yield line
-        elif line.action != "start":
+        elif line.resource not in untouched and line.action != "start":
             source = line.source or line.node or line.dest
             yield SummaryLine("stop", line.resource, node=source, role=line.role, source=source, blocked=line.blocked)
 
 
-def _apart(edges: Collection[tuple[int, int]], begun: Collection[int]) -> tuple[tuple[int, int], ...]:
-    """The edges with which nothing else waits for these actions. Among themselves they keep their order, also where
-    something else, such as the clone's own start, stood between them."""
-    behind: dict[int, list[int]] = defaultdict(list)
-    for first, then in edges:
-        behind[first].append(then)
-    kept = [edge for edge in edges if edge[0] not in begun]
-    kept += [(first, then) for first in sorted(begun) for then in sorted(nearest(behind, first, begun))]
-    return tuple(kept)
-
-
-def _begins(action: GraphAction, put_off: set[str], clones: set[str]) -> bool:
-    """Whether an action belongs to a start that is put off: it follows it, or tells the others of it."""
-    if action.resource in put_off:
-        return action.task not in ("stop", "demote", "cancel")
-    about = action.meta.get("notify_operation") if action.task == "notify" else ""
-    return about == "start" and base_of(action.resource) in clones
+def _begins(action: GraphAction, started: Collection[str]) -> bool:
+    """Whether an action belongs to the start of one of these: it follows it, or tells the others of it."""
+    about = action.meta.get("notify_operation") if action.task == "notify" else action.task
+    return about not in ("stop", "demote", "cancel") if action.resource in started else about == "start"

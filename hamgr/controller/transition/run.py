@@ -17,6 +17,7 @@ from hamgr.scheduler.transition import GraphAction, Transition
 
 _UNKNOWN = 193  # the exit code that Pacemaker writes for an operation under way
 _FOUND = (0, 7, 8)  # a probe that says so has not failed, whatever was expected
+_NAMED = 6
 
 
 @dataclass(slots=True)
@@ -70,6 +71,16 @@ class TransitionRun:
         """
         flying = (self.actions[i] for i in sorted(self.graph.in_flight))
         return tuple(action for action in flying if action.kind == "rsc" and not action.interval_ms)
+
+    def why_stuck(self) -> str:
+        """What is said of it when it has ended by itself, though nothing has failed and something is left."""
+        left = (self.actions[i] for i in sorted(self.graph.waiting))
+        names = list(dict.fromkeys(each.resource for each in left if each.kind == "rsc" and each.task != "notify"))
+        more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+        return (
+            f"transition {self.number} cannot go on: what is to be done to {', '.join(names[:_NAMED]) or 'the nodes'}"
+            f"{more} waits in a circle, or for what cannot happen. Look at the order constraints"
+        )
 
     def admitted(self, ready: Sequence[GraphAction], others: Iterable[GraphAction]) -> list[GraphAction]:
         """Which of these may begin, by the configured limits. others: what is under way besides."""

@@ -37,7 +37,7 @@ from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.followers import followed
-from hamgr.controller.transition.promotions_first import promotions_first
+from hamgr.controller.transition.promotions_first import starts_last
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.rolling import Turn, turn
 from hamgr.controller.tree import Configured
@@ -82,15 +82,15 @@ def test_a_promotion_waits_for_no_start_of_another_instance() -> None:
     lines = (moved, SummaryLine("promote", "db:1"), SummaryLine("start", "db:0", node="n3"))
     edges = ((1, 4), (1, 2), (5, 1), (5, 4))
     whole = Transition((start, monitor, told, promote, stop), edges, lines)
-    first = promotions_first(whole)
+    first = starts_last(whole, "set", {"db"})
     assert [one.id for one in first.actions] == [4, 5]
     assert first.edges == ((5, 4),)
     assert first.summary == (SummaryLine("stop", "db:0", node="n1", role="Promoted", source="n1"), lines[1])
-    beside = promotions_first(whole, {"db"})  # what it lacks may be on the disk of the other
+    beside = starts_last(whole, "set", {"db"}, refused=True)  # what it lacks may be on the disk of the other
     assert beside.actions == whole.actions
     assert sorted(beside.edges) == [(1, 2), (5, 1), (5, 4)]
     alone = Transition((start, action(4, "promote", "db:0", "n3")))
-    assert promotions_first(alone) is alone  # it has to be started to be promoted
+    assert starts_last(alone, "set", {"db"}) is alone  # it has to be started to be promoted
 
 
 def test_starts_beside_a_promotion_keep_their_order() -> None:
@@ -100,7 +100,8 @@ def test_starts_beside_a_promotion_keep_their_order() -> None:
     between, running = GraphAction(4, "pseudo", "", "notified"), GraphAction(5, "pseudo", "", "running")
     promotes = (action(6, "promote", "disk:1", "n2"), action(7, "promote", "db:1", "n2"))
     edges = ((1, 4), (4, 2), (2, 3), (3, 5), (5, 6), (6, 7))
-    beside = promotions_first(Transition((told, disk, start, between, running, *promotes), edges), {"db"})
+    whole = Transition((told, disk, start, between, running, *promotes), edges)
+    beside = starts_last(whole, "set", {"disk", "db"}, refused=True)
     assert sorted(beside.edges) == [(1, 2), (2, 3), (4, 2), (5, 6), (6, 7)]
 
 
