@@ -691,6 +691,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 return ActionResult(Ocf.OK, str(error))
             return waiting(str(error))
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            if stops and isinstance(error, NoPod):  # that was told as its failure already
+                return ActionResult(Ocf.OK, f"{error}: it is about to be stopped")
             if why := self._why_locked_out(ctx, error):
                 # One that is about to be stopped may have failed; nobody is promoted before it runs no more.
                 told = f"{ctx.instance} is not demoted: {why}"

@@ -88,7 +88,7 @@ def next_step(
     acknowledging = [n for n, r in replicas.items() if n in record.armed and r.armed and r.receives()]
     if master.semi_sync and degrade:
         away = [replicas[n] for n in sorted(record.armed) if n in replicas]
-        silent = not acknowledging and bool(away) and all(r.gone or r.since_s >= patience_s for r in away)
+        silent = not acknowledging and all(r.gone or r.since_s >= patience_s for r in away)
         if silent or master.waits_s >= patience_s:
             return Step(Do.DEGRADE, reason=why_alone(away))
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):

@@ -216,7 +216,7 @@ def _why_set_back(group: Group, record: SetRecord, master: int, seen: Seen) -> s
         return ""
     told = f"{group.name(master)} lacks what it has had, up to {record.reached.position().shown()}, {SET_BACK}"
     ways = "with that of another instance the later data go on, with its own they are given up"
-    return f"nobody is promoted: {told}. Name a node in {LOSS_ORDER}: {ways}"
+    return f"{told}. Name a node in {LOSS_ORDER}: {ways}"
 
 
 def _last_of(group: Group, master: int) -> Seen | None:

@@ -163,6 +163,14 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     assert agent.perform("monitor", replace(ctx, interval_ms=0, peers=())).rc is Ocf.RUNNING_PROMOTED, "a refresh"
 
 
+def test_a_master_without_a_pod_fails_once(monitored: tuple[ReplicatedMariaDbAgent, ActionContext]) -> None:
+    """The demotion before its stop was a second failure."""
+    agent, ctx = monitored
+    ctx = replace(ctx, instance="db")  # its pod has no number, and is not found
+    assert agent.perform("demote", ctx).rc is Ocf.ERR_GENERIC
+    assert agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"})).rc is Ocf.OK
+
+
 def test_nothing_is_written_to_a_replica(
     made: ReplicatedSet, monitored: tuple[ReplicatedMariaDbAgent, ActionContext]
 ) -> None:

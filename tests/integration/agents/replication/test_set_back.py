@@ -15,7 +15,7 @@ from hamgr_agents.replication.promotion import Refused
 pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
 Databases = Callable[[int], list[Database]]
 EARLIER, LATER = range(1, 10), range(10, 15)
-REFUSED = r"nobody is promoted: db:0 lacks what it has had, up to 0-\*-\d+, .*accept-loss"
+REFUSED = r"db:0 lacks what it has had, up to 0-\*-\d+, .*accept-loss"
 
 
 def with_earlier_rows(databases: Databases) -> ReplicatedSet:

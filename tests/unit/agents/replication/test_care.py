@@ -44,6 +44,12 @@ def test_the_master_goes_on_alone_only_after_the_patience_and_if_it_may() -> Non
     assert step(record, WAITING, lost, degrade=False) is None
 
 
+def test_no_commit_has_to_wait_first_once_the_last_replica_is_kept_out() -> None:
+    record, kept_out = SetRecord(0, 1, alone="db:1 has just been kept out"), {1: Replica("db:1", HERE, "is stopped")}
+    assert step(record, WAITING, kept_out) == Step(Do.DEGRADE, reason="no replica acknowledges")
+    assert step(record, WAITING, kept_out, degrade=False) is None
+
+
 def test_a_master_that_waits_for_nobody_has_that_on_record() -> None:
     """A record from a backup did not say so: a replica without the newest rows would have been promoted."""
     record, why = SetRecord(0, 1, frozenset({1})), "commits did not wait for a replica, which was not on record"
