@@ -72,7 +72,15 @@ from hamgr_agents.replication.instance_pod import (
     with_instance,
 )
 from hamgr_agents.replication.ledger import Entry, entry_for
-from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor, demote, note_events, promote
+from hamgr_agents.replication.promotion import (
+    Refused,
+    SetBack,
+    StillApplying,
+    check_successor,
+    demote,
+    note_events,
+    promote,
+)
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.settings import replica_account
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
@@ -415,7 +423,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
             # No row is written to a replica, and of a master that nobody tends more than that is said.
             tended = replace(tended, attributes={**tended.attributes, f"{UNPROBED}{ctx.instance}": None})
-        if result.rc is Ocf.OK:
+        if result.rc is Ocf.OK or tended.rc is Ocf.FAILED_PROMOTED:
             return tended
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
         return replace(tended, rc=rc, reason=result.reason)
@@ -526,6 +534,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             state = tend_replica(group, self._since)
         except Unavailable:  # nothing can be said then
             raise
+        except SetBack as error:  # in its pod: while it has the role, no order and no replica could take that
+            return replace(result, rc=Ocf.FAILED_PROMOTED, reason=str(error))
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
             if probes and seen is None and _is_master_on_record(ctx):
                 # After a refresh nothing else says so, and its clients would be cut off.

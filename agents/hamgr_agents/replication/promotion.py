@@ -64,6 +64,10 @@ class Refused(Exception):
         self.better, self.has_more = better, has_more
 
 
+class SetBack(Refused):
+    """The master lacks what it has had."""
+
+
 class StillApplying(Refused):
     """It has everything, and takes its time to apply it: the old master's disk may be there before."""
 
@@ -184,6 +188,8 @@ def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> 
             set_history(session, seen.state.joined(seen.unlogged))
         follow_nobody(session)  # first: with the mark, one that follows counts as replaced since
         write_mark(session, record.mark)
+        marked = look(session).state
+        group.update(lambda now: now.having_reached(group.me, marked))
     open_for_writes(session, waits=waits, events=group.terms.events, disabled=record.disabled_events)
 
 
@@ -199,8 +205,8 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
     for number, seen in found.items():
         if not seen.read_only:
             raise Refused(f"{told}: {group.name(number)} takes writes", number)
-    if set_back := _why_set_back(group, record, group.me, own):
-        raise Refused(set_back)
+    if record.is_set_back(own.state):
+        raise _set_back(group, record, group.me)
     for number, seen in found.items():
         if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
@@ -209,14 +215,10 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
 
 
-def _why_set_back(group: Group, record: SetRecord, master: int, seen: Seen) -> str:
-    """Of a master that lacks what it has had; empty: it does not. Somebody may have wanted that, so it takes an order
-    to promote another one in its place, too."""
-    if not record.is_set_back(seen.state, master_follows=seen.replication is not None):
-        return ""
+def _set_back(group: Group, record: SetRecord, master: int) -> SetBack:
+    """Somebody may have wanted that, so it takes an order to promote another one in its place, too."""
     told = f"{group.name(master)} lacks what it has had, up to {record.reached.position().shown()}, {SET_BACK}"
-    ways = "with that of another instance the later data go on, with its own they are given up"
-    return f"{told}. Name a node in {LOSS_ORDER}: {ways}"
+    return SetBack(f"{told}. {LOSS_ORDER} goes on with the data on NODE: its own, or a replica's later ones")
 
 
 def _last_of(group: Group, master: int) -> Seen | None:
@@ -246,9 +248,9 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     in_s = _ALONE_S if handover is None else handover.until - time.time()
     until = min(until, time.monotonic() + in_s)
     has_all, own = False, look(session)
-    if set_back := _why_set_back(group, record, master, seen):
+    if record.is_set_back(seen.state):
         if not accepted_by:
-            raise Refused(set_back)
+            raise _set_back(group, record, master)
         return _by_order(group, session, record, until, accepted_by)
     if group.me in record.unrelated or _have_parted(own, seen) or own.state.has_parted(seen.state):
         if not accepted_by:
@@ -313,6 +315,10 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
         _become_master(group, session, own, behind, by_order=True)
     names = " and ".join(map(group.name, behind))
     losses = [f"what only {names} {'has' if len(behind) == 1 else 'have'}"] if behind else []
+    if not highest(each.kept() for each in (own, *heard.values())).covers(had := record.reached.position()):
+        losses.append(f"what the set has had up to {had.shown()}")
+    if own.filters() or group.me in record.incomplete:
+        losses.append("the rows that its filter has left out")
     lost = ", and ".join(losses if unapplied is None else [*losses, f"what it has not applied: {unapplied}"])
     how = f"who accepts to lose {lost}" if lost else "and no other instance has more"
     return Promoted(f"promoted {name} by order of {accepted_by}, {how}", lost)
@@ -573,9 +579,11 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             if handover_s is not None:
                 _hand_over(group, None)
             raise Refused(f"{group.names[group.me]} goes on as the master: {error}") from error
-        if stops and _hand_on(group, last, min(until, time.monotonic() + _ALONE_S)) and handover_s is None:
-            state = look(session).state.at_most(last)
-            group.update(lambda now: replace(now, reached=state) if now.master == group.me else now)
+        if stops:
+            is_handed_on = _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
+            if handover_s is None:  # else writes wait, and the promotion puts it on record
+                state = look(session).state.at_most(last)
+                group.update(lambda now: now.having_reached(group.me, state) if is_handed_on or now.alone else now)
 
 
 def note_events(group: Group, session: Session, seen: Seen) -> None:
@@ -600,14 +608,15 @@ def _hand_over(group: Group, handover: Handover | None) -> None:
 
 
 def _hand_on(group: Group, last: Position, until: float) -> bool:
-    """Wait until another instance has received everything, or the time is up; whether one has."""
+    """Wait until an armed replica has received everything, or the time is up; whether one has."""
 
     def has(number: int) -> Position:
         with Session(group.locate(number)) as session:
             return look(session).has()
 
+    armed = sorted(group.record().armed.intersection(group.others()))
     while time.monotonic() < until:
-        found = each_at_once(has, group.others()).values()
+        found = each_at_once(has, armed).values()
         if not found or any(isinstance(each, Position) and each.covers(last) for each in found):
             return bool(found)
         time.sleep(_PAUSE_S)

@@ -55,7 +55,7 @@ class SetRecord:
     unrelated: Copies = field(default_factory=dict)  # whose data have another history than the master's: both may
     # have been written under one server_id, and then their GTIDs tell so only until the master has counted further
     mark: int = 0  # that this master's history gets before any write; 0: none
-    reached: Writers = field(default_factory=Writers)  # what the master has had on its disk, and another instance too
+    reached: Writers = field(default_factory=Writers)  # was on the master's disk, and unless `alone` on a replica's
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -77,10 +77,14 @@ class SetRecord:
         one before it is on record as replaced."""
         return master_follows and not self.replaced
 
-    def is_set_back(self, state: Writers, *, master_follows: bool) -> bool:
+    def is_set_back(self, state: Writers) -> bool:
         """Whether the master, which has this state, lacks what it has had: a backup was restored on its disk, or the
-        storage has set that back. master_follows: as in `is_outdated`, which explains the same."""
-        return bool(self.reached.beyond(state)) and not self.is_outdated(master_follows=master_follows)
+        storage has set that back."""
+        return bool(self.reached.beyond(state))
+
+    def having_reached(self, master: int, state: Writers) -> SetRecord:
+        """``master`` has that on its disk, if it still is the master."""
+        return replace(self, reached=self.reached.joined(state)) if self.master == master else self
 
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
         """``number`` takes writes, and this did not know so. Nobody has to rejoin for that; each of the others may have

@@ -140,7 +140,7 @@ def surpassing(record: SetRecord, me: int, own: Seen, others: Mapping[int, Seen]
     """Where an operator has chosen ``me``, which has applied all: the furthest of those that have all its transactions
     and more; None: nobody. What the set has gone on without does not count, unless the order goes back to that. A
     master that was set back is chosen for having less."""
-    if record.master == me and record.is_set_back(own.state, master_follows=own.replication is not None):
+    if record.master == me and record.is_set_back(own.state):
         return None
     has = own.kept()
     given_up = set() if me in record.unrelated else {*record.replaced, *record.unheard}

@@ -150,6 +150,12 @@ def applied(session: Session, need: Position, wait_s: float) -> bool:
         return bool(session.one("SELECT MASTER_GTID_WAIT(%s, %s)", str(need), max(wait_s, 0.001)) == 0)
 
 
+def await_sync(session: Session) -> None:
+    """Return once all that the server has written to its binary log until now is on its disk: the statement needs the
+    lock that a commit holds for as long."""
+    session.rows("SHOW BINLOG STATUS")
+
+
 def stop_following(session: Session) -> None:
     """Neither receive nor apply anything any more. What it has received must be applied before."""
     if replication(session) is not None:

@@ -19,6 +19,7 @@ from hamgr_agents.replication.steps import (
     acknowledge,
     applied,
     apply_without_waiting,
+    await_sync,
     copy_waits,
     end_commits,
     follow,
@@ -147,15 +148,19 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
 
 
 def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[int, Replica], since: Since) -> None:
-    """Keep `SetRecord.reached` up. What a replica has received is on the master's disk; what it has only written need
-    not be yet."""
-    has = highest(each.has for number, each in replicas.items() if number in record.armed and each.receives())
-    state = seen.state.at_most(has)
-    is_reset = bool(record.reached.beyond(seen.state))  # while it took writes: somebody has said RESET MASTER
-    what = f"{group.names[group.me]} is beyond {record.reached}"
-    if is_reset or record.reached.lacks_marks(state) or since(what, bool(state.beyond(record.reached))) > _REACHED_S:
-        reached = state if is_reset else record.reached.joined(state)
-        group.update(lambda now: replace(now, reached=reached) if now == record else now)
+    """Keep `SetRecord.reached` up. What the master has written need not be on its disk yet; what a replica has
+    received from it is."""
+    further = f"{group.names[group.me]} has come further"
+    if record.is_set_back(seen.state):  # while it took writes: somebody has said RESET MASTER
+        group.update(lambda now: replace(now, reached=Writers()) if now == record else now)
+    elif since(further, bool(seen.state.beyond(record.reached))) > _REACHED_S:
+        since(further, False)
+        has = highest(each.has for number, each in replicas.items() if number in record.armed and each.receives())
+        if record.alone and not (seen.waits_s or seen.without_space):
+            with group.session(group.me) as session:
+                await_sync(session)
+            has = seen.written
+        group.update(lambda now: now.having_reached(group.me, seen.state.at_most(has)) if now == record else now)
 
 
 def _foreign(group: Group, record: SetRecord, session: Session, since: Since) -> str:
@@ -374,8 +379,7 @@ def _why_master_lacks(group: Group, record: SetRecord, master: int, seen: Seen) 
     """Why the master may lack what it has had; empty: it does not."""
     if not group.has_its_disk(record, master):
         return "the former master has another disk now"
-    is_set_back = record.is_set_back(seen.state, master_follows=seen.replication is not None)
-    return "the master's data were set back" if is_set_back else ""
+    return "the master's data were set back" if record.is_set_back(seen.state) else ""
 
 
 def _apart(record: SetRecord, number: int, seen: Seen, master: Seen) -> Writers:

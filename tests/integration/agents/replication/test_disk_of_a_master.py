@@ -7,10 +7,12 @@ import os
 import shutil
 import signal
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb, stop_all
 from fixtures.replicated_set import ReplicatedSet, Writer
@@ -18,6 +20,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
+from hamgr_agents.replication import tending
 from hamgr_sandbox.disks import DiskStore
 
 from hamgr.executor.agent import ActionContext
@@ -77,6 +80,39 @@ def test_a_master_whose_disk_hangs_has_failed(
         assert made.databases[0].sql("SELECT @@read_only") == [(0,)]  # a whole look may wait for the disk
         disk.unstall("pvc-1")
         wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.RUNNING_PROMOTED)
+
+
+def test_what_is_not_on_the_disk_does_not_go_on_record(
+    made: ReplicatedSet, disk: DiskStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Or the master would seem to be set back after the fence."""
+    made.databases[1].kill()
+    made.gone = {1}
+    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
+    monkeypatch.setattr(tending, "_REACHED_S", 0.0)
+    # A row of InnoDB's would wait for the disk before it has a GTID.
+    made.databases[0].sql("CREATE TABLE app.m (id INT) ENGINE = MEMORY", "INSERT INTO app.m VALUES (1)")
+    before, state = made.record.reached, made.look(0).state
+    disk.stall("pvc-1")
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(made.databases[0].sql, "INSERT INTO app.m VALUES (2)")
+        wait_until(lambda: made.look(0).state != state)
+        with pytest.raises(pymysql.OperationalError):
+            wait_until(lambda: not made.tend(0), 5)
+        assert made.record.reached == before
+        disk.unstall("pvc-1")
+
+
+def test_a_master_that_is_set_back_in_its_pod_has_failed(
+    made: ReplicatedSet, monitored: tuple[ReplicatedMariaDbAgent, ActionContext], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It kept its role without taking writes, and the order that the status named was refused."""
+    agent, ctx = monitored
+    monkeypatch.setattr(agent, "_locate", lambda _ctx, number, _name: made.locate(number))  # the pod has no number
+    made.shared.value["reached"] = "0-1-1000"
+    made.databases[0].sql("SET GLOBAL read_only = 1")
+    result = agent.perform("monitor", ctx)
+    assert (result.rc, "lacks what it has had" in result.reason) == (Ocf.FAILED_PROMOTED, True)
 
 
 def test_commits_that_wait_for_a_replica_say_nothing_against_the_disk(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from fixtures.databases import Database, backup, needs_mariadb, restore, write
@@ -55,6 +56,7 @@ def test_a_master_that_was_set_back_takes_an_order(
     """It went on, the replica joined with other rows, and was promoted without the new ones."""
     made = set_back(databases, monkeypatch, how)
     first, second = made.databases
+    saved = first.home / ("snapshot" if how == "storage" else "../db1/backup")
     with pytest.raises(Refused, match=REFUSED):
         made.promote(0)
     assert made.promote(0, accepted_by="anna").lost
@@ -65,6 +67,10 @@ def test_a_master_that_was_set_back_takes_an_order(
     assert "kept out" in made.tend(1).told
     made.demote(0, handover_s=None)
     made.promote(0)
+    restore(first, saved)
+    first.start()
+    with pytest.raises(Refused, match=REFUSED):
+        made.promote(0)
 
 
 @pytest.mark.parametrize(
@@ -131,7 +137,6 @@ def test_of_a_set_that_was_disabled_the_last_transaction_is_missed(databases: Da
 def test_a_master_that_has_begun_its_binary_log_anew_goes_on(databases: Databases) -> None:
     made = with_earlier_rows(databases)
     first, second = made.databases
-    made.tend(0)
     assert made.record.reached
     second.kill()
     made.gone = {1}
@@ -144,3 +149,83 @@ def test_a_master_that_has_begun_its_binary_log_anew_goes_on(databases: Database
     first.kill()
     first.start()
     made.promote(0)
+
+
+@pytest.mark.parametrize("disabled", [True, False])
+def test_a_master_that_was_alone_is_missed_as_well(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch, disabled: bool
+) -> None:
+    made = with_earlier_rows(databases)
+    first, second = made.databases
+    second.kill()
+    made.gone = {1}
+    wait_until(lambda: made.tend(0).alone and not made.look(0).waits)
+    first.take_snapshot()
+    if disabled:
+        write(first, LATER)
+        made.demote(0, handover_s=None, stops=True)
+    else:
+        write_for_a_minute(made, monkeypatch)
+    first.restore()
+    first.start()
+    with pytest.raises(Refused, match=REFUSED):
+        made.promote(0)
+
+
+@pytest.mark.parametrize("chosen", [0, 1])
+def test_both_disks_are_set_back_to_before_a_switchover(databases: Databases, chosen: int) -> None:
+    """It was taken for a record that is older than its servers, and the former master went on."""
+    made = with_earlier_rows(databases)
+    for each in made.databases:
+        each.take_snapshot()
+    made.demote(0)
+    made.promote(1)
+    made.settle()
+    write(made.databases[1], LATER)
+    made.demote(1, handover_s=None, stops=True)
+    for each in made.databases:
+        each.restore()
+        each.start()
+    for number in (1, 0):
+        with pytest.raises(Refused, match="db:1 lacks what it has had"):
+            made.promote(number)
+    assert "what the set has had up to" in made.promote(chosen, accepted_by="anna").lost
+
+
+def test_an_order_tells_of_a_filter(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
+    made = with_earlier_rows(databases)
+    first, second = made.databases
+    second.sql("STOP SLAVE", "SET GLOBAL replicate_ignore_table = 'app.t'", "START SLAVE")
+    first.take_snapshot()
+    write_for_a_minute(made, monkeypatch)
+    first.restore()
+    first.start()
+    assert "its filter has left out" in made.promote(1, accepted_by="anna").lost
+
+
+@pytest.mark.long
+def test_the_numbers_of_one_that_is_kept_out_do_not_count(databases: Databases) -> None:
+    """A commit that nobody was told of went on record, and the replica was refused for lacking it."""
+    made = started(databases, 3)
+    first, second, third = made.databases
+    first.take_snapshot()
+    write(first, range(10, 60))
+    wait_until(lambda: 59 in third.ids())
+    made.demote(0, handover_s=None, stops=True)
+    first.restore()
+    first.start()
+    made.promote(0, accepted_by="anna")
+    assert all("kept out" in made.tend(number).told for number in (1, 2))
+    made.copy(1, of=0)
+    wait_until(lambda: made.tend(1) and made.tend(0) and not made.record.alone)
+    second.sql("STOP SLAVE IO_THREAD")
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(write, first, range(100, 101))
+        wait_until(lambda: made.look(0).waits_s)
+        first.kill()
+    first.start()
+    made.promote(0)
+    made.demote(0, handover_s=None, stops=True)
+    first.kill()
+    made.gone = {0}
+    assert made.promote(1).has_all
