@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 # Execution statuses (Pacemaker's PCMK_EXEC_*).
 PENDING, DONE, CANCELLED, TIMEOUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4
 _UNDEGRADED = {190: 0, 191: 8}  # what serves and has something the matter with it counts as what serves
+_RUNS_PROMOTED = 8
+_PROMOTES = {("promote", 0), ("monitor", 8), ("monitor", 9), ("monitor", 191)}  # operation and exit code
+_DEMOTES = {("start", 0), ("migrate_from", 0), ("demote", 0), ("monitor", 0), ("monitor", 190)}
 CRM_FEATURE_SET = "3.16.2"
 
 
@@ -281,11 +284,13 @@ def forget_pending(
     Without operations on record the scheduler probes a resource. One that a probe would not find (not findable: its
     definition is gone or has changed, also since it was to be probed) counts as running, so that it is stopped.
     So does one that was being stopped, as it did before: a probe would prove less than the stop, which is made again
-    if it is still wanted. Stopping what is stopped already does no harm.
+    if it is still wanted. Stopping what is stopped already does no harm. And so does one that had failed and was being
+    demoted: a probe would have that forgotten.
     """
     pending = [h for h in state.resources if _is_under_way(h) and h.id not in under_way]
     stopping = [h.id for h in pending if is_being_stopped(h)]
-    probed = tuple(h.id for h in pending if h.id not in stopping and findable(h))
+    recovering = [h.id for h in pending if _has_failed(h) and _is_under_way(h, ("demote",))]
+    probed = tuple(h.id for h in pending if h.id not in (*stopping, *recovering) and findable(h))
     unprobed = (h for h in state.resources if not h.ops and h.started is not None)
     assumed = (*(h.id for h in pending if h.id not in probed), *(h.id for h in unprobed if not findable(h)))
     state = _map_histories(_unprobed(state, probed), stopping, _stop_taken_back)
@@ -308,16 +313,17 @@ def _unprobed(state: NodeState, resources: Collection[str]) -> NodeState:
 
 def is_being_stopped(entry: ResourceHistory) -> bool:
     """Whether a stop of it has begun, and its result is not on record."""
-    return any(op.op_status == PENDING and op.operation == "stop" for op in entry.ops)
+    return _is_under_way(entry, ("stop",))
 
 
 def is_being_started(entry: ResourceHistory) -> bool:
     """The same of a start."""
-    return any(op.op_status == PENDING and op.operation == "start" for op in entry.ops)
+    return _is_under_way(entry, ("start",))
 
 
-def _is_under_way(entry: ResourceHistory) -> bool:
-    return any(op.op_status == PENDING for op in entry.ops)
+def _is_under_way(entry: ResourceHistory, tasks: Collection[str] = ()) -> bool:
+    """Whether an operation is: one of these, if any are named."""
+    return any(op.op_status == PENDING and (not tasks or op.operation in tasks) for op in entry.ops)
 
 
 def _is_down(entry: ResourceHistory) -> bool:
@@ -325,24 +331,55 @@ def _is_down(entry: ResourceHistory) -> bool:
 
 
 def _assumed_running(entry: ResourceHistory) -> ResourceHistory:
-    """The history of a resource of which nothing is known but that it was started once."""
+    """The history of a resource of which nothing is known but that it was started once, and whether it may be promoted:
+    that one has to be demoted before another one is promoted, and a failure of it stays."""
+    changes_role = _is_under_way(entry, ("promote", "demote"))
+    task, rc = ("monitor", _RUNS_PROMOTED) if changes_role or was_promoted(entry) else ("start", 0)
+    failures = [op for op in entry.ops if rc and _has_failed(entry) and op.id == f"{entry.id}_last_failure_0"]
     last = max(entry.ops, key=lambda op: op.call_id, default=OpRecord("start"))
     key = last.transition_key or "-1:-1:0:hamgr"
     action, transition, _, controller = [*key.split(":", 3), "", "", "", ""][:4]
-    key = f"{action}:{transition}:0:{controller}"
+    key = f"{action}:{transition}:{rc}:{controller}"
     started = OpRecord(
-        "start",
+        task,
         id=f"{entry.id}_last_0",
-        operation_key=op_key(entry.id, "start", 0),
+        operation_key=op_key(entry.id, task, 0),
         call_id=last.call_id,
+        rc=rc,
         transition_key=key,
-        transition_magic=f"{DONE}:0;{key}",
+        transition_magic=f"{DONE}:{rc};{key}",
         last_rc_change=last.last_rc_change,
         op_digest="" if entry.started is None else entry.started.digest,
         on_node=last.on_node,
         crm_feature_set=CRM_FEATURE_SET,
     )
-    return replace(entry, ops=(started,))
+    return replace(entry, ops=(*failures, started))
+
+
+def was_promoted(entry: ResourceHistory) -> bool:
+    """Whether the last operation that says something of an instance's role says so."""
+    telling = [op for op in entry.ops if op.op_status == DONE and (op.operation, op.rc) in _PROMOTES | _DEMOTES]
+    last = max(reversed(telling), key=lambda op: op.call_id, default=None)  # of equals the last one
+    return last is not None and (last.operation, last.rc) in _PROMOTES
+
+
+def _has_failed(entry: ResourceHistory) -> bool:
+    return entry.started is not None and entry.started.has_failed
+
+
+def note_outcome(state: NodeState, result: Result) -> NodeState:
+    """A node's state with `Started.has_failed` as it is after a result that is on record. A failure is over once its
+    record is gone, or what comes after it repairs it; a start has a `Started` of its own."""
+
+    def noted(entry: ResourceHistory) -> ResourceHistory:
+        failure = next((op for op in entry.ops if op.id == f"{entry.id}_last_failure_0"), None)
+        repairs = failure is None or result.brought_by == "start" or _is_taken_back(entry, failure)
+        has_failed = (result.failed and not result.is_probe) or (_has_failed(entry) and not repairs)
+        if entry.started is None or result.operation == "notify" or has_failed == _has_failed(entry):
+            return entry
+        return replace(entry, started=replace(entry.started, has_failed=has_failed))
+
+    return _map_history(state, result.resource, noted)
 
 
 def note_started(state: NodeState, resource: str, started: Started) -> NodeState:
@@ -561,6 +598,7 @@ def _started_to_json(started: Started) -> dict[str, Any]:
         "restart_digest": started.restart_digest,
         "force_restart": started.force_restart,
         "place": started.place,
+        **({"has_failed": True} if started.has_failed else {}),
     }
 
 
@@ -576,6 +614,7 @@ def _started_from_json(document: Any) -> Started | None:
             str(document.get("restart_digest", "")),
             document.get("force_restart"),
             int(document.get("place", 0)),
+            bool(document.get("has_failed")),
         )
     except (TypeError, ValueError, KeyError, AttributeError):
         return None

@@ -375,6 +375,7 @@ class Started:
     restart_digest: str = ""  # op_restart_digest of that start
     force_restart: str | None = None  # and its op_force_restart
     place: int = 0  # among the group's members, in the order in which they start
+    has_failed: bool = False  # since then, and nothing has repaired that: the operations on record do not always tell
 
 
 @dataclass(frozen=True, slots=True)

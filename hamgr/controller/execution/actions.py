@@ -83,8 +83,8 @@ class TransitionActions:
         return _is_device(action) or has_nothing_to_do(self._agents, action.agent, action.task)
 
     def _record_intent(self, run: TransitionRun, action: GraphAction) -> None:
-        """What changes something is on record before it begins."""
-        if action.interval_ms or action.task == "notify":
+        """What changes something is on record before it begins. A reload whose end nobody hears of is made again."""
+        if action.interval_ms or action.task in ("notify", "reload-agent"):
             return
         if action.task == "monitor":  # a probe ends the monitors, of which a last word may have come since the cleanup
             self._cluster_state.update(action.node, lambda state: history.forget_recurring_of(state, action.entry))

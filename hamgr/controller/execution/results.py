@@ -24,7 +24,7 @@ from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.transition.clients_first import is_left_to_clients
 from hamgr.controller.transition.decisions import part_of
 from hamgr.controller.transition.disk_order import holder, holds_disk
-from hamgr.controller.transition.followers import by_its_start
+from hamgr.controller.transition.followers import as_reloaded, by_its_start
 from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals, as_before
@@ -119,8 +119,9 @@ class OperationResults:
         was_degraded = history.is_degraded(self._cluster_state.state(node), name)
         is_due = result.op.task == "start" and history.is_outdated(self._cluster_state.state(node), name)
         known = self._start_in_doubt(executed)  # or what runs by an old definition would pass for one of today's
-        recorded = by_its_start(executed, known)
+        recorded = as_reloaded(by_its_start(executed, known), self._cluster_state.state(node))
         self._cluster_state.update(node, lambda s: history.record_result(s, recorded, start_failure_is_fatal=fatal))
+        self._cluster_state.update(node, lambda state: history.note_outcome(state, recorded))
         if is_due and not executed.failed:  # a restart was ordered since this start had begun
             self._cluster_state.update(node, lambda state: history.outdated(state, name))
         if result.op.task == "stop" and executed.failed:  # its monitors have ended all the same

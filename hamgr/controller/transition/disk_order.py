@@ -86,6 +86,7 @@ def extra_edges(
         *_before_probes((each for each in stops if each[0].node in with_pods), transition),
         *_within_groups(stops, configured.primitives),
         *_before_promotions(transition, configured.primitives),
+        *_before_forgetting(transition),
     ):
         if then not in following[first] and not _leads_to(following, then, first):
             following[first].add(then)
@@ -100,6 +101,15 @@ def _stops(
         entry = cluster_state.get((action.node, action.entry))
         if action.task == "stop" and entry is not None and entry.started is not None:
             yield action, entry
+
+
+def _before_forgetting(transition: Transition) -> Iterator[tuple[int, int]]:
+    """A changed definition has failures forgotten. Before the stop, the next transition would not know what that was
+    for: it would reload what has failed, or have it hand its role over."""
+    clears = {(each.history_id, each.node): each.id for each in transition.actions if each.task == "clear_failcount"}
+    for action in transition.actions if clears else ():
+        if (action.kind, action.task) == ("rsc", "stop") and (action.entry, action.node) in clears:
+            yield action.id, clears[action.entry, action.node]
 
 
 def _has_changed(action: GraphAction, entry: ResourceHistory, configured: Container[str]) -> bool:

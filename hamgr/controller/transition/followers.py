@@ -21,6 +21,7 @@ from hamgr.executor.registry import Registry, UnknownAgent
 
 _ROLES_ALONE = frozenset({"promote", "demote", "notify"})
 _PROMOTED_RC = 8
+_FOUND_AFTER = {"promote": _PROMOTED_RC, "demote": 0}
 
 
 def has_action(agents: Registry, agent: Agent, task: str) -> bool:
@@ -50,19 +51,33 @@ def in_its_role(done: Result, started: Started | None, *, stops: bool = False) -
     definition with which it was started.
 
     Pacemaker keeps one record, with the parameters of the last operation. A definition that has changed since the start
-    would look as if it were in force, and the instance would never be restarted by it. Failures of before are over, but
-    for a demotion that a stop is to follow (``stops``): that may be the first step of their repair.
+    would look as if it were in force, and the instance would never be restarted by it. As for Pacemaker, a promotion
+    repairs a failure, and a demotion does not. stops: a stop was to follow.
     """
-    rc = {"promote": _PROMOTED_RC, "demote": 0}.get(done.operation)
+    rc = _FOUND_AFTER.get(done.operation)
     if rc is None or done.failed or started is None or not started.digest or number_of(done.resource) is None:
         return done
     found = found_in_role(done, rc, started)
-    return replace(found, brought_by="demote") if stops and done.operation == "demote" else found
+    if done.operation == "promote":
+        return replace(found, brought_by="start")
+    return replace(found, brought_by="demote") if stops else found
 
 
 def found_in_role(done: Result, rc: int, started: Started | None) -> Result:
-    """A promotion or demotion as a find: what a probe would say now, of what runs by the definition of its start."""
-    return by_its_start(replace(done, operation="monitor", brought_by="start", rc=rc, target_rc=rc), started)
+    """What a probe would say now, of what runs by the definition of its start. A failure stays as it was: repaired, or
+    not."""
+    has_failed = started is not None and started.has_failed
+    brought_by = "start" if not has_failed else "" if rc else "demote"
+    return by_its_start(replace(done, operation="monitor", brought_by=brought_by, rc=rc, target_rc=rc), started)
+
+
+def as_reloaded(done: Result, state: NodeState) -> Result:
+    """The reload of a promoted instance as a find, by the new definition. On record as a start, which is Pacemaker's
+    way, only a recurring monitor would tell of its role, and these end with a leader or before a demotion."""
+    is_promoted = any(entry.id == done.resource and role_of(entry) == PROMOTED for entry in state.resources)
+    if done.operation != "reload-agent" or done.failed or not is_promoted:
+        return done
+    return replace(done, operation="monitor", brought_by="start", rc=_PROMOTED_RC, target_rc=_PROMOTED_RC)
 
 
 def by_its_start(looked: Result, started: Started | None) -> Result:
@@ -92,12 +107,12 @@ def followed(state: NodeState, configured: Configured, agents: Registry, call_id
         last = _last(entry)
         if roles and (PROMOTED in roles) != (role_of(entry) == PROMOTED):
             done = _done(entry, "promote" if PROMOTED in roles else "demote", state.name, call_id())
-            state = history.record_result(state, in_its_role(done, entry.started))
-        elif last is not None and last.operation in ("promote", "demote"):
+        elif last is not None and last.operation in _FOUND_AFTER and entry.started is not None and entry.started.digest:
             # What was done at once is on record as such. It hides the start, and with that a definition changed since.
             done = _done(entry, last.operation, state.name, last.call_id)
-            as_found = in_its_role(done, entry.started)
-            state = state if as_found is done else history.record_result(state, as_found)
+        else:
+            continue
+        state = history.record_result(state, found_in_role(done, _FOUND_AFTER[done.operation], entry.started))
     return state
 
 

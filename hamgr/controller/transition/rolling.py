@@ -19,7 +19,7 @@ from hamgr.cib.model import Cib, NodeState, OpRecord
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import Configured
-from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import PROMOTED, READS, STOPPED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -43,6 +43,7 @@ def turn(
     promotes: str = "",
     refused: bool = False,
     missing: Collection[int] = (),
+    ended: Collection[int] = (),
 ) -> Turn:
     """Whose turn it is. peers: all instances of the set; a replica is relied on once it has a promotion score and
     serves reads.
@@ -50,10 +51,15 @@ def turn(
     One that nobody relies on is restarted at once; another one only while all are relied on, and those that have had
     their turn are in step. promotes: the instance that is about to be promoted, which comes first; empty: none is.
     refused: whether one has refused that. missing: numbers of those that run nowhere and should: they are waited for.
+    ended: numbers of those that are stopped for another reason now, a failure say: it is their turn, as it stays that
+    of one which is half stopped.
     """
     known = tuple(peers)
     running = [peer for peer in known if peer.role in (PROMOTED, UNPROMOTED) and not peer.lost]
     promoted = next((peer for peer in running if peer.role == PROMOTED), None)
+    restarting = set(restarting).difference(ended, (peer.number for peer in known if peer.role == STOPPED))
+    if any(peer.number in ended for peer in running):
+        return Turn(frozenset(restarting))
     if promoted is None and promotes:
         able = frozenset(peer.number for peer in running if peer.score > 0) & frozenset(restarting)
         # Who was demoted to be restarted is still the best one by its score, and would only have to be demoted again.
@@ -98,10 +104,15 @@ def in_turn(
     schedule: asks the scheduler again. refused: of which sets an instance has refused to change its role.
     """
     by_clone: dict[str, set[int]] = defaultdict(set)
+    ended: dict[str, set[int]] = defaultdict(set)
     for line in transition.summary:
         name, number = base_of(line.resource), number_of(line.resource)
-        if line.action == "restart" and number is not None and configured.unique.get(name):
+        if number is None or not configured.unique.get(name):
+            continue
+        if line.action == "restart":
             by_clone[configured.clones[name]].add(number)  # by any member: what stands on a disk restarts with it
+        elif line.action in ("recover", "move", "stop") and not line.blocked:
+            ended[configured.clones[name]].add(number)
     restarting = {_telling(configured, clone, peers_of): numbers for clone, numbers in by_clone.items()}
     promoting = {base_of(action.resource): action.resource for action in transition.actions if action.task == "promote"}
     peers = {name: tuple(peers_of(name)) for name in restarting}
@@ -113,6 +124,7 @@ def in_turn(
             promotes=promoting.get(name, ""),
             refused=name in refused,
             missing=missing[name],
+            ended=ended[configured.clones[name]],
         )
         for name, numbers in restarting.items()
     }

@@ -72,7 +72,7 @@ def stage() -> DemoCluster:
     return DemoCluster()
 
 
-@pytest.mark.parametrize("task", ["start", "stop", "promote", "demote", "migrate_to", "reload-agent"])
+@pytest.mark.parametrize("task", ["start", "stop", "promote", "demote", "migrate_to"])
 def test_what_changes_an_instance_is_on_record_before_it_begins(stage: DemoCluster, task: str) -> None:
     action = replace(START, task=task, agent=replace(POD, type="dummy"))
     stage.begin(action)
@@ -85,13 +85,13 @@ def test_what_changes_an_instance_is_on_record_before_it_begins(stage: DemoClust
         MONITOR,
         replace(MONITOR, interval_ms=0),
         replace(START, interval_ms=10_000),
-        *(replace(START, task=task) for task in ("cancel", "delete", "notify")),
+        *(replace(START, task=task) for task in ("cancel", "delete", "notify", "reload-agent")),
         replace(START, kind="pseudo"),
         replace(START, kind="crm", task="stonith"),
     ],
     ids=lambda action: f"{action.kind} {action.task} {action.interval_ms}",
 )
-def test_what_changes_nothing_is_not(stage: DemoCluster, action: GraphAction) -> None:
+def test_what_changes_nothing_or_can_be_made_again_is_not(stage: DemoCluster, action: GraphAction) -> None:
     stage.begin(action)
     assert stage.operations == {}
 
