@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position
-from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replication
+from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replica_hosts, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
 
 _LOCKED_OUT = 1205  # ER_LOCK_WAIT_TIMEOUT
@@ -34,6 +34,7 @@ _CLIENTS = (
     "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
     "AND user NOT IN ('system user', 'event_scheduler')"
 )
+_READS = "command = 'Binlog Dump' AND user = %s"
 _AT_BACKUP_LOCK = "state <=> 'Waiting for backup lock'"
 
 
@@ -320,6 +321,24 @@ def end_clients(session: Session) -> set[int]:
     numbers = _threads(session, _CLIENTS)
     _kill(session, numbers)
     return numbers
+
+
+def end_lost_connection(session: Session, replica: tuple[int, str], account: str, others: Collection[str]) -> None:
+    """End what a master takes for the connection of a replica that has none, since its host has died, say.
+
+    Left to the server, that is done when the replica connects again, and waits for a word of any replica: until then it
+    lets nobody in (MariaDB 10.11.19, `kill_zombie_dump_threads`). replica: as in `replica_hosts`. others: the addresses
+    of the other instances, which are spared if that does: nothing else tells whose a connection is.
+    """
+    found = session.rows("SELECT id, host FROM information_schema.processlist WHERE " + _READS, account)
+    at = {int(number): str(host).rpartition(":")[0] for number, host in found}
+    for suspects in ([number for number, host in at.items() if host not in others], list(at)):
+        if replica not in replica_hosts(session):
+            return
+        _kill(session, suspects)
+        until = time.monotonic() + _SLICE_S
+        while _threads(session, "command IN ('Binlog Dump', 'Killed')") & set(suspects) and time.monotonic() < until:
+            time.sleep(_PAUSE_S)
 
 
 def copy_waits(session: Session) -> bool:

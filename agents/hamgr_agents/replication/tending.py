@@ -22,6 +22,7 @@ from hamgr_agents.replication.steps import (
     await_sync,
     copy_waits,
     end_commits,
+    end_lost_connection,
     follow,
     set_history,
     stop_receiving,
@@ -362,6 +363,8 @@ def tend_replica(group: Group, since: Since) -> State:
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
         told = f"cannot get on from the master's binary log: {trouble}"
         return State(told, told, broken=True, stranded=not master.read_only)
+    if not master.read_only:
+        _end_lost_connection(group, record.master, seen.replication)
     if not master.read_only and (seen.receives_in_silence() or not _follows(group, record, seen.replication)):
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
@@ -373,6 +376,19 @@ def tend_replica(group: Group, since: Since) -> State:
     elif not master.read_only:
         _note_disk(group, record, seen)
     return _state(group, record, seen, since, "")
+
+
+def _end_lost_connection(group: Group, master: int, now: Replication | None) -> None:
+    """Before this replica connects to the master again, whether by itself or since it is told to."""
+    at, own = group.locate(master), (server_id(group.me), report_host(group.me))
+    if now is not None and (now.master, now.port) == (at.host, at.port) and now.io in ("Yes", "Preparing"):
+        return
+    with group.session(master) as session:
+        if own not in replica_hosts(session):
+            return
+    others = [each.host for each in each_at_once(group.locate, group.others()).values() if isinstance(each, Login)]
+    with writing(at, group.admit, TURN_S) as session:
+        end_lost_connection(session, own, group.terms.account, others)
 
 
 def _why_master_lacks(group: Group, record: SetRecord, master: int, seen: Seen) -> str:
