@@ -15,7 +15,7 @@ from hamgr.store.store import Store
 
 
 def check_disks(cluster_file: ClusterFile, file: Path) -> None:
-    """Refuse a file by which two resources would use one disk. Raises CommandError."""
+    """Refuse a file by which two resources would use one disk, or one could not be stopped. Raises CommandError."""
     from hamgr.controller.disks.claims import refused_disks
 
     if wrong := refused_disks(cluster_file.to_cib(), cluster_file.agents):
@@ -25,10 +25,12 @@ def check_disks(cluster_file: ClusterFile, file: Path) -> None:
 def notes(cluster_file: ClusterFile) -> list[str]:
     """What is valid and yet to be known."""
     from hamgr.clusterfile.fencing import open_secrets
+    from hamgr.controller.disks.claims import loose_disks
 
     return [
         *bundle_notes(cluster_file),
         *_foreign_agents(cluster_file),
+        *loose_disks(cluster_file.to_live_cib(), cluster_file.agents),
         *cluster_file.unused_options,
         *open_secrets(cluster_file.fencing),
     ]

@@ -285,6 +285,20 @@ def _replica_away(stage: SetCluster) -> None:
         stage.sandbox.heal(node)
 
 
+def _replica_crashes_while_writes_wait(stage: SetCluster) -> None:
+    """It is back on another node while the master has its old connection, and no commit is acknowledged meanwhile."""
+    file, plain = stage.sandbox.layout.root / "blocking.yaml", EXAMPLES / REPLICATED.cluster_file
+    file.write_text(re.sub(r"( +)replica_secret:", r"\1on_replica_loss: block\n\g<0>", plain.read_text()))
+    stage.order("apply", "--yes", "-f", str(file), "--wait")
+    master, node = uid_of(stage.active_pod()), _host(stage.instance(master=False))
+    stage.sandbox.crash(node)
+    time.sleep(20)
+    stage.sandbox.start(node)
+    stage.wait(stage.quiet, 60, "the replica to follow")
+    assert uid_of(stage.active_pod()) == master
+    stage.order("apply", "--yes", "-f", str(plain), "--wait")
+
+
 def _large_copy(stage: SetCluster) -> None:
     """A replica's data is replaced by a copy of 200 MB."""
     stage.ask(f"CREATE TABLE IF NOT EXISTS {FILLER} (id INT AUTO_INCREMENT PRIMARY KEY, text LONGBLOB)", master=True)
@@ -454,6 +468,7 @@ PAIR = (
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),
     Incident("replica cut off for a minute", _replica_away, stays=True),
+    Incident("replica's host crashes while writes wait for it", _replica_crashes_while_writes_wait, stays=True),
     Incident(f"replica seeded with {FILLER_MB} MB", _large_copy, stays=True),
 )
 THREE = (

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from hamgr.cib.model import Cib, Primitive
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Colocation, Order, Primitive
 from hamgr.clusterfile.agents import Agents, name_of
 from hamgr.controller.disks.pod_specs import claims_written
 from hamgr.controller.disks.workloads import Source
 from hamgr.controller.fencing.targets import claims
-from hamgr.controller.tree import primitives, values_of
+from hamgr.controller.transition.beside import bound_together
+from hamgr.controller.transition.disk_order import disks_of, holds_disk
+from hamgr.controller.tree import Configured, primitives, values_of
 from hamgr.kube.objects import Obj, pod_name
 
 Claim = tuple[str, str]
@@ -20,7 +23,36 @@ Claim = tuple[str, str]
 def refused_disks(cib: Cib, agents: Agents) -> list[str]:
     """Why a cluster file must not be applied, by what it says of disks and pods. One that is in force already is not
     asked: a leader that refused it would look after nothing any more."""
-    return [*doubled_names(cib), *doubled_parameters(cib, agents), *refused_sharing(cib, agents)]
+    doubled = (*doubled_names(cib), *doubled_parameters(cib, agents))
+    return [*doubled, *refused_sharing(cib, agents), *disks_after_their_pods(cib, agents)]
+
+
+def disks_after_their_pods(cib: Cib, agents: Agents) -> Iterator[str]:
+    """In a group: the disk's stop would wait for the pod's, and fail, for which the node is fenced."""
+    configured = Configured.of(cib)
+    for disk, pod in _disks_and_pods(cib, agents):
+        if pod in configured.companions(disk)[: configured.place_of(disk)]:
+            yield f"{disk} stands after {pod} in their group, and has to be stopped after it: put it first"
+
+
+def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
+    """Disks that nothing binds to the pod that uses them."""
+    ties = [bound_together(cib, (kind,)) for kind in (Colocation, Order)]
+    for disk, pod in _disks_and_pods(cib, agents):
+        if not all(any({disk, pod} <= names for names in bound) for bound in ties):
+            yield (
+                f"{pod} uses the claim of {disk}, and cannot move unless that is on its node and started first: have "
+                "both in a group, or give them a colocation and an order"
+            )
+
+
+def _disks_and_pods(cib: Cib, agents: Agents) -> list[tuple[str, str]]:
+    """By configured ids, as far as the file itself says who uses which claim."""
+    parts = list(primitives(cib))
+    holders = {each.id for each in parts if holds_disk(agents, each.agent, values_of(each))}
+    held = {claim: each.id for each in parts if each.id in holders for claim in disks_of(values_of(each))}
+    used = ((claim, each.id) for each in parts if each.id not in holders for claim in disks_of(values_of(each)))
+    return sorted({(base_of(held[claim]), base_of(pod)) for claim, pod in used if claim in held})
 
 
 def doubled_parameters(cib: Cib, agents: Agents) -> Iterator[str]:

@@ -16,7 +16,7 @@ from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import CORDONED
+from hamgr.controller.placement.node_constraints import CORDONED, runs_well
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import PARK
@@ -178,12 +178,20 @@ class OperationResults:
 
     def _whose(self, action: GraphAction, result: OpResult) -> OpResult:
         """A probe's find, or none where what was found is another resource's: the one that it was before it was
-        renamed, say. Taken for its own it would be used, while the other one is still to be stopped."""
+        renamed, say. Taken for its own it would be used, while the other one is still to be stopped. Where
+        that is to be done no more, as in maintenance, the new name takes its place."""
         agents = self._cluster.agents
         if action.agent is None or not holds_disk(agents, action.agent, action.params):
             return result
-        other = holder(self._cluster_state.state(action.node), action.resource, action.params, agents)
+        state = self._cluster_state.state(action.node)
+        other = holder(state, action.resource, action.params, agents)
         if not other:
+            return result
+        is_left = other not in self._cluster.configured.primitives and runs_well(state, {other})
+        planned = () if self._transitions.last is None else self._transitions.last.actions
+        if is_left and not any(each.entry == other for each in (*planned, *self._transitions.left_operations)):
+            self._executor.abandon(action.node, {other})  # its monitor
+            self._cluster_state.set_state(history.forget_resource(state, other))
             return result
         return replace(result, rc=Ocf.NOT_RUNNING, reason=f"what is there is {other}")
 

@@ -26,7 +26,7 @@ from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.graph import walkable
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
-from hamgr.controller.transition.probing import probes_first
+from hamgr.controller.transition.probing import is_probe, probes_first
 from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
@@ -203,7 +203,8 @@ class Scheduling:
     def _begin(self, transition: Transition, busy: Busy, limits: Limits, why: str) -> TransitionRun | None:
         then, transition = "", self._ordered(transition)  # first: what is put off has to keep others waiting
         reachable = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
-        in_doubt = bound_to_unprobed(map(self._cluster_state.state, reachable), self._cluster.configured)
+        disks = {action.entry for action in transition.actions if is_probe(action) and self._is_disk(action)}
+        in_doubt = bound_to_unprobed(map(self._cluster_state.state, reachable), self._cluster.configured, disks)
         walked = probes_first(transition, in_doubt)
         if walked is not transition:
             then = "what runs where is known"
@@ -247,13 +248,15 @@ class Scheduling:
     def _may_run_on(self, stop: GraphAction, promoted: Collection[str]) -> bool:
         """Whether an instance of a set need not be stopped before one of these is promoted: it is a disk, or it can
         hand its role over as in a switchover."""
-        if stop.agent is None or stop.resource not in self._cluster.configured.primitives:
+        if stop.resource not in self._cluster.configured.primitives:
             return False
         if history.awaits_stop(self._cluster_state.state(stop.node), stop.entry):
             return False
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
-        is_disk = holds_disk(self._cluster.agents, stop.agent, stop.params)
-        return is_disk or all(map(self._is_in_step, (stop.resource, *heirs)))
+        return self._is_disk(stop) or all(map(self._is_in_step, (stop.resource, *heirs)))
+
+    def _is_disk(self, action: GraphAction) -> bool:
+        return action.agent is not None and holds_disk(self._cluster.agents, action.agent, action.params)
 
     def _is_in_step(self, instance: str) -> bool:
         """Whether an instance runs with all of its group, nothing of it has failed, and its agent has no complaint."""

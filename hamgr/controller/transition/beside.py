@@ -90,16 +90,19 @@ def busy_with(
     started = [entry.started for entry in entries if entry.started is not None]
     concerned = {base_of(entry.id) for entry in entries} | {base_of(name) for name, _ in taking}
     concerned |= {base_of(each.group) for each in started if each.group}
-    together = [bound for bound in _bound_together(configured.cib) if bound & concerned] if concerned else []
+    together = [bound for bound in bound_together(configured.cib) if bound & concerned] if concerned else []
     disks = frozenset(disk for each in started for disk in uses_of(each.params))
     return Busy(adding, frozenset(concerned).union(*together), disks, frozenset(fenced))
 
 
-def bound_to_unprobed(states: Iterable[NodeState], configured: Configured) -> set[str]:
-    """What belongs with an instance that ran until its history was dropped, by configured ids."""
-    entries = (entry for state in states for entry in state.resources)
+def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks: Collection[str] = ()) -> set[str]:
+    """What belongs with an instance that ran until its history was dropped, by configured ids. disks: those that are
+    about to be probed. One that is known to be nowhere may be in use all the same: it was renamed, or added."""
+    entries = [entry for state in states for entry in state.resources]
     unprobed = {base_of(entry.id) for entry in entries if not entry.ops and history.is_unsure(entry)}
-    return set().union(*(bound for bound in _bound_together(configured.cib) if bound & unprobed)) if unprobed else set()
+    if disks:
+        unprobed |= set(map(base_of, set(disks) - {entry.id for entry in entries if history.is_active(entry)}))
+    return set().union(*(bound for bound in bound_together(configured.cib) if bound & unprobed)) if unprobed else set()
 
 
 def beside(transition: Transition, busy: Busy) -> Transition:
@@ -118,22 +121,22 @@ def beside(transition: Transition, busy: Busy) -> Transition:
     )
 
 
-def _bound_together(cib: Cib) -> list[set[str]]:
-    """The resources that groups, clones, colocations and orders bind together, by their configured ids."""
+def bound_together(cib: Cib, by: tuple[type, ...] = (Colocation, Order)) -> list[set[str]]:
+    """The resources that groups, clones and these kinds of constraints bind together, by their configured ids."""
     found: list[set[str]] = []
-    for tie in _ties(cib):
+    for tie in _ties(cib, by):
         joined = [bound for bound in found if bound & tie]
         found = [bound for bound in found if not bound & tie] + [tie.union(*joined)]
     return found
 
 
-def _ties(cib: Cib) -> Iterator[set[str]]:
+def _ties(cib: Cib, by: tuple[type, ...]) -> Iterator[set[str]]:
     for top in cib.resources:
         parts = list(tree(top))
         templates = {part.template for part in parts if isinstance(part, Primitive)}
         yield ({part.id for part in parts} | templates) - {""}
     yield from ({tag, *members} for tag, members in cib.tags.items())
-    for constraint in cib.constraints:
+    for constraint in (each for each in cib.constraints if isinstance(each, by)):
         members = {member for one in getattr(constraint, "sets", ()) for member in one.members}
         match constraint:
             case Colocation():

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import textwrap
 
+import pytest
+
 from hamgr.clusterfile.load import ClusterFile, load_yaml
-from hamgr.controller.disks.claims import doubled_parameters, refused_sharing
+from hamgr.controller.disks.claims import doubled_parameters, loose_disks, refused_disks, refused_sharing
 from hamgr.executor.registry import Registry
 
 TEMPLATE = (
@@ -99,3 +101,22 @@ def test_a_claim_that_may_have_many_writers_is_one_that_all_of_them_say_they_sha
     disk = "- {id: disk, agent: volume, params: {claim: data}}"
     (told,) = refused(load("\n".join([*both, disk])))
     assert "the disk of a volume resource" in told, "whatever they say"
+
+
+DISK, POD = "{id: disk, agent: volume, params: {claim: d}}", "{id: db, agent: pod, params: {image: i, claim: d}}"
+
+
+def test_a_disk_after_its_pod_is_refused() -> None:
+    """Its stop waited for the pod's, and the node was fenced."""
+    right, wrong = (load(f"- {{group: g, members: [{members}]}}") for members in (f"{DISK}, {POD}", f"{POD}, {DISK}"))
+    assert refused_disks(right.to_cib(), right.agents) == list(loose_disks(right.to_cib(), right.agents)) == []
+    (told,) = refused_disks(wrong.to_cib(), wrong.agents)
+    assert told.startswith("disk stands after db in their group")
+
+
+@pytest.mark.parametrize("order", ["", "{order: {first: disk, then: db}}, "])
+@pytest.mark.parametrize("colocation", ["", "{colocation: {resource: db, with: disk}}"])
+def test_a_disk_that_is_not_bound_to_its_pod_is_told_of(order: str, colocation: str) -> None:
+    text = f"cluster: shop\nnodes: [n1, n2]\nresources: [{DISK}, {POD}]\nconstraints: [{order}{colocation}]"
+    file = load_yaml(text, "shop.yaml", Registry().specs())
+    assert len(list(loose_disks(file.to_cib(), file.agents))) == (not (order and colocation))

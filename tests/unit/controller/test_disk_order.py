@@ -106,6 +106,26 @@ def test_a_disk_that_is_renamed_beneath_its_pod_is_handed_over_without_a_restart
     assert [text for code, text in world.told[told:] if code == "decision"] == []
 
 
+def test_in_maintenance_the_new_name_of_a_disk_takes_the_place_of_the_old_one() -> None:
+    """It counted as stopped, and its pod was restarted when the maintenance ended."""
+
+    def group(disk: str) -> dict[str, Any]:
+        return {"group": "all", "members": [{"id": disk, "agent": "volume", "params": {"claim": "data"}}, pod("db")]}
+
+    world = running(group("old"))
+    (node,) = world.where("db")
+    plain = world.cluster_state.overrides
+    world.cluster_state.set_overrides(plain.node_attribute(node, "maintenance", "true"))
+    world.truth = {("new", node), ("db", node)}
+    world.apply(text(group("new")))
+    world.settle()
+    told = len(world.told)
+    world.cluster_state.set_overrides(plain)
+    world.transitions.reschedule("the maintenance is over")
+    world.settle()
+    assert [text for code, text in world.told[told:] if code == "decision"] == []
+
+
 def test_the_stop_of_a_service_is_told_whether_its_pod_is_stopped_next() -> None:
     clients = {"id": "clients", "agent": "service", "params": {"service": "db", "resource": "db"}}
     for disabled, told in ((0, True), (1, False)):

@@ -228,3 +228,13 @@ def test_no_replica_has_its_turn_while_a_failed_master_is_stopped() -> None:
     world.fail("db:0", Ocf.FAILED_PROMOTED)
     world.rest()
     assert any(each.startswith("promote") for each in world.done[: world.done.index("stop db:1")])
+
+
+@pytest.mark.parametrize("how", ["event", "leader"])
+def test_a_disk_of_a_set_is_renamed_and_no_client_notices(how: str) -> None:
+    def story(world: Stepped) -> None:
+        world.truth |= {(name.replace("disk", "store"), node) for name, node in world.truth}
+        world.change("id: disk", "id: store")
+
+    for world in played(SET, story, how):
+        assert sorted(world.done) == ["stop disk:0", "stop disk:1"]
