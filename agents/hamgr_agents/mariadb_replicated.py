@@ -94,6 +94,7 @@ from hamgr_agents.sql import (
     end_late_session,
     is_not_allowed,
     is_refused_login,
+    is_silence,
     said,
     writing,
 )
@@ -701,8 +702,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 return ActionResult(Ocf.OK, str(error))
             return waiting(str(error))
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
-            if stops and isinstance(error, NoPod):  # that was told as its failure already
-                return ActionResult(Ocf.OK, f"{error}: it is about to be stopped")
+            if stops and (isinstance(error, NoPod) or is_silence(error)):  # or it would fail a second time
+                return ActionResult(Ocf.OK, f"{said(error)}: it is about to be stopped")
             if why := self._why_locked_out(ctx, error):
                 # One that is about to be stopped may have failed; nobody is promoted before it runs no more.
                 told = f"{ctx.instance} is not demoted: {why}"

@@ -450,7 +450,7 @@ PAIR = (
     Incident("replica a minute behind when the master's host crashes", _lagging, _ITS_DISK, stays=True),
     Incident("master acknowledges alone when its host crashes", _alone_before, _ITS_DISK, stays=True),
     Incident("master's and replica's host crash together", _master_and_replica),
-    Incident("all hosts crash at once", _all_hosts),
+    Incident("all hosts crash at once", _all_hosts, may_diverge=True),  # if its start takes longer than restart_grace
     # In this order: who has refused a promotion is not wanted for a minute.
     Incident("role wanted on a replica that lags", _role_wanted_on_a_lagging_replica, stays=True),
     Incident("target of a switchover stalls", _stalled_switchover, "has not caught up", stays=True),

@@ -26,6 +26,7 @@ class Do(Enum):
     DEGRADE = "degrade"  # on record first, then let the master acknowledge alone
     WAIT = "wait"  # have the master wait for acknowledgements, whoever is there to give them
     VOUCH = "vouch"  # let a commit go on that a replica has, and will not acknowledge any more
+    DROP = "drop"  # end the connection of a replica that has fallen silent, before that makes another one
     YIELD = "yield"  # end the commits that wait for a replica, which waits for its copy, which waits for them
 
 
@@ -42,13 +43,15 @@ class Step:
 class Master:
     """What the promoted server says. ``waits_s``: for how long the oldest commit has waited for an acknowledgement.
     ``copied``: a copy of its data cannot end before the commits that are under way. ``foreign``: a replica that is not
-    of the set acknowledges, and a commit waits for whoever is first."""
+    of the set acknowledges, and a commit waits for whoever is first. ``connected``: of which instances it has a
+    connection."""
 
     semi_sync: bool
     has: Position = field(default_factory=Position)
     waits_s: float = 0.0
     copied: bool = False
     foreign: bool = False
+    connected: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +96,8 @@ def next_step(
             return Step(Do.DEGRADE, reason=why_alone(away))
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):
         return Step(Do.VOUCH, min(whole))
+    elif master.waits_s >= patience_s and (lost := [n for n in master.connected if not replicas[n].receives()]):
+        return Step(Do.DROP, min(lost))
     elif master.waits_s and master.copied and not acknowledging:
         return Step(Do.YIELD, reason="no replica was there while a copy of the data was made")
     if not degrade and not master.semi_sync:

@@ -34,6 +34,7 @@ from hamgr_agents.replication.steps import (
     check_mark,
     close_for_writes,
     disabled_events,
+    end_stuck_readers,
     follow_nobody,
     open_for_writes,
     rescue,
@@ -581,6 +582,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             raise Refused(f"{group.names[group.me]} goes on as the master: {error}") from error
         if stops:
             is_handed_on = _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
+            end_stuck_readers(session)
             if handover_s is None:  # else writes wait, and the promotion puts it on record
                 state = look(session).state.at_most(last)
                 group.update(lambda now: now.having_reached(group.me, state) if is_handed_on or now.alone else now)

@@ -34,7 +34,6 @@ _CLIENTS = (
     "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
     "AND user NOT IN ('system user', 'event_scheduler')"
 )
-_READS = "command = 'Binlog Dump' AND user = %s"
 _AT_BACKUP_LOCK = "state <=> 'Waiting for backup lock'"
 
 
@@ -328,17 +327,22 @@ def end_lost_connection(session: Session, replica: tuple[int, str], account: str
 
     Left to the server, that is done when the replica connects again, and waits for a word of any replica: until then it
     lets nobody in (MariaDB 10.11.19, `kill_zombie_dump_threads`). replica: as in `replica_hosts`. others: the addresses
-    of the other instances, which are spared if that does: nothing else tells whose a connection is.
+    of the other instances. They and other accounts are spared if that does: nothing else tells whose a connection is.
     """
-    found = session.rows("SELECT id, host FROM information_schema.processlist WHERE " + _READS, account)
-    at = {int(number): str(host).rpartition(":")[0] for number, host in found}
-    for suspects in ([number for number, host in at.items() if host not in others], list(at)):
+    found = session.rows("SELECT id, host, user FROM information_schema.processlist WHERE command = 'Binlog Dump'")
+    ours = {int(number): str(host).rpartition(":")[0] for number, host, user in found if user == account}
+    for suspects in ([n for n, host in ours.items() if host not in others], list(ours), [int(row[0]) for row in found]):
         if replica not in replica_hosts(session):
             return
         _kill(session, suspects)
         until = time.monotonic() + _SLICE_S
         while _threads(session, "command IN ('Binlog Dump', 'Killed')") & set(suspects) and time.monotonic() < until:
             time.sleep(_PAUSE_S)
+
+
+def end_stuck_readers(session: Session) -> None:
+    """End the connections of replicas that take nothing any more: a shutdown would wait a minute for them."""
+    _kill(session, _threads(session, "command = 'Binlog Dump' AND state = 'Writing to net'"))
 
 
 def copy_waits(session: Session) -> bool:

@@ -131,9 +131,11 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             _note_master(group, record)
             continue
         with group.session(group.me) as session:
-            seen, foreign = look(session), _foreign(group, record, session, since)
-        replicas = _replicas(group, record, since)
-        master = Master(seen.waits, seen.written, seen.waits_s, _holds_up_a_copy(group, seen), bool(foreign))
+            seen, hosts = look(session), replica_hosts(session)
+            foreign = _foreign(group, record, session, hosts, since)
+        replicas, copied = _replicas(group, record, since), _holds_up_a_copy(group, seen)
+        connected = frozenset(number for number in replicas if _as_replica(number) in hosts)
+        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), connected)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
@@ -164,11 +166,15 @@ def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[in
         group.update(lambda now: now.having_reached(group.me, seen.state.at_most(has)) if now == record else now)
 
 
-def _foreign(group: Group, record: SetRecord, session: Session, since: Since) -> str:
-    """As `State.foreign`."""
+def _as_replica(number: int) -> tuple[int, str]:
+    """An instance among its master's `replica_hosts`."""
+    return server_id(number), report_host(number)
+
+
+def _foreign(group: Group, record: SetRecord, session: Session, hosts: list[tuple[int, str]], since: Since) -> str:
+    """As `State.foreign`. hosts: `replica_hosts`, just read."""
     numbers = {server_id(number): number for number in (*group.names, *record.armed)}
-    ours = {(its_id, report_host(number)) for its_id, number in numbers.items()}
-    hosts = replica_hosts(session)
+    ours = set(map(_as_replica, numbers.values()))
     doubles = [
         f"the replica at {host} is not of the set and has the server_id of {group.name(numbers[its_id])}, so the two "
         "drop each other and none of the set's would be promoted: give it a server_id above clone-max"
@@ -259,6 +265,8 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
         group.update(lambda now: replace(now, alone=now.alone or step.reason))
         if copy_waits(session):
             end_commits(session)
+    elif step.do is Do.DROP and number is not None:
+        _drop(group, session, number)
     elif step.do is Do.VOUCH and number is not None:
         waiting = unacknowledged(session)
         _have_everything(group, session, number)  # asked in this order: what waits was written before
@@ -276,6 +284,12 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
         _have_everything(group, session, keeper)
         # One that was started meanwhile has set `alone` before it follows again.
         group.update(lambda now: now.disarmed(number) if keeper in now.armed and not now.alone else now)
+
+
+def _drop(group: Group, master: Session, number: int) -> None:
+    found = each_at_once(group.locate, [other for other in group.names if other != number]).values()
+    others = [each.host for each in found if isinstance(each, Login)]
+    end_lost_connection(master, _as_replica(number), group.terms.account, others)
 
 
 def _answers(group: Group, number: int) -> bool:
@@ -380,15 +394,14 @@ def tend_replica(group: Group, since: Since) -> State:
 
 def _end_lost_connection(group: Group, master: int, now: Replication | None) -> None:
     """Before this replica connects to the master again, whether by itself or since it is told to."""
-    at, own = group.locate(master), (server_id(group.me), report_host(group.me))
+    at = group.locate(master)
     if now is not None and (now.master, now.port) == (at.host, at.port) and now.io in ("Yes", "Preparing"):
         return
     with group.session(master) as session:
-        if own not in replica_hosts(session):
+        if _as_replica(group.me) not in replica_hosts(session):
             return
-    others = [each.host for each in each_at_once(group.locate, group.others()).values() if isinstance(each, Login)]
     with writing(at, group.admit, TURN_S) as session:
-        end_lost_connection(session, own, group.terms.account, others)
+        _drop(group, session, group.me)
 
 
 def _why_master_lacks(group: Group, record: SetRecord, master: int, seen: Seen) -> str:

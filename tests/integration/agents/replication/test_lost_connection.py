@@ -1,4 +1,4 @@
-"""A replica is back on another node while its master still has the connection from the dead one."""
+"""A host that is dead or cut off closes no connection: its master keeps that of the replica."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 from fixtures.databases import Database, needs_mariadb, write
-from fixtures.replicated_set import started
+from fixtures.replicated_set import Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.steps import end_lost_connection
 from hamgr_agents.replication.view import replica_hosts
@@ -18,13 +18,14 @@ Databases = Callable[[int], list[Database]]
 READERS = "SELECT id FROM information_schema.processlist WHERE command = 'Binlog Dump'"
 
 
-@pytest.mark.parametrize("count", [2, 3])
-def test_the_master_goes_on_letting_clients_in(databases: Databases, count: int) -> None:
+@pytest.mark.parametrize(("count", "account"), [(2, "renamed"), (3, "hamgr_replica")])
+def test_the_master_goes_on_letting_clients_in(databases: Databases, count: int, account: str) -> None:
     """It hung until it was restarted."""
     *instances, elsewhere = databases(count + 1)
     made = started(lambda _count: instances, count)
-    made.terms = replace(made.terms, degrade=False)
+    made.terms = replace(made.terms, degrade=False, account=account)
     master, frozen = instances[:2]
+    master.sql("CREATE USER renamed IDENTIFIED BY 'follow'", "GRANT REPLICATION SLAVE ON *.* TO renamed")
     elsewhere.take_snapshot(frozen)
     frozen.signal(signal.SIGSTOP)  # its connection stays open, as that of a dead host
     elsewhere.restore()
@@ -43,3 +44,27 @@ def test_nothing_is_ended_of_a_replica_that_the_master_does_not_know(databases: 
         assert replica_hosts(session) == [(2, "hamgr-instance-1")]
         end_lost_connection(session, (3, "hamgr-instance-2"), "hamgr_replica", ())
     assert master.sql(READERS) == before
+
+
+def test_a_master_that_may_not_go_on_alone_ends_a_connection_that_is_silent(databases: Databases) -> None:
+    """The replica may make another one by itself, once it is not cut off any more."""
+    made = started(databases, 2)
+    made.terms = replace(made.terms, degrade=False)
+    master, replica = made.databases
+    replica.signal(signal.SIGSTOP)
+    with Writer(master.port) as writer:
+        wait_until(lambda: made.tend(0) and not master.sql(READERS))
+        assert not writer.acknowledged
+        replica.signal(signal.SIGCONT)
+        wait_until(lambda: made.tend(0) and writer.acknowledged)
+
+
+def test_a_shutdown_does_not_wait_for_a_replica_that_takes_nothing(databases: Databases) -> None:
+    made = started(databases, 3)
+    master, _, frozen = made.databases
+    frozen.signal(signal.SIGSTOP)
+    made.gone = {2}
+    master.sql("CREATE TABLE app.b (x LONGBLOB)", *["INSERT INTO app.b VALUES (REPEAT('x', 1000000))"] * 12)
+    made.demote(0, stops=True)
+    master.signal(signal.SIGTERM)
+    assert master.process.wait(30) == 0  # net_write_timeout is 60 s
