@@ -170,9 +170,10 @@ def _brought(found: Result) -> OpRecord:
 
 
 def awaits_stop(state: NodeState, resource: str) -> bool:
-    """Whether the last that was done to an instance is a demotion which a stop was to follow. Its agent may have left
-    the rest to that."""
-    return any(op.id == _renewal(resource) and op.operation == "demote" for h in state.resources for op in h.ops)
+    """Whether an instance has failed, or the last that was done to it is a demotion which a stop was to follow: its
+    agent may have left the rest to that."""
+    entry = next((each for each in state.resources if each.id == resource), ResourceHistory(resource, Agent("", "")))
+    return _has_failed(entry) or any(op.id == _renewal(resource) and op.operation == "demote" for op in entry.ops)
 
 
 def with_entry(state: NodeState, result: Result) -> NodeState:

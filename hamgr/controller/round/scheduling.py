@@ -31,7 +31,7 @@ from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
-from hamgr.controller.transition.staying import staying
+from hamgr.controller.transition.staying import none_beside_a_blocked_one, staying
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
@@ -180,9 +180,13 @@ class Scheduling:
         """A changed definition reaches the instances of a replicated set one after the other, and its role moves
         when it can."""
         configured, peers_of, refused = self._cluster.configured, self._parts.peers.of, self._refusals.pending
-        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused)
+        kept = self._refusals.kept_their_role
+        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, kept)
         chosen, stays = self._staying(told, chosen)
-        why += stays
+        promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
+        sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
+        chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule)
+        why += stays + blocked
         if chosen is not transition:
             self._refusals.look_again()
         if why != self._transitions.waiting_restarts:
@@ -228,15 +232,12 @@ class Scheduling:
 
     def _promotions_first(self, whole: Transition) -> Transition:
         configured, refused, transition = self._cluster.configured, self._refusals.pending, whole
-        promotes = {
-            action.id: action.resource for action in whole.actions if (action.kind, action.task) == ("rsc", "promote")
-        }
-        for clone in sorted({configured.clones.get(base_of(name), "") for name in promotes.values()} - {""}):
+        promotes = {a.id: a.resource for a in whole.actions if (a.kind, a.task) == ("rsc", "promote")}
+        sets = {configured.clones[name] for name in map(base_of, promotes.values()) if configured.unique.get(name)}
+        for clone in sorted(sets):
             members = {name for name, its in configured.clones.items() if its == clone}
             transition = starts_last(transition, clone, members, refused=not members.isdisjoint(refused))
-            if all(map(configured.unique.get, members)) and members.isdisjoint(
-                refused | self._refusals.kept_their_role
-            ):
+            if members.isdisjoint(refused | self._refusals.kept_their_role):
                 stops = (a for a in transition.actions if a.task == "stop" and base_of(a.resource) in members)
                 needless = {action.resource for action in stops if self._may_run_on(action, promotes.values())}
                 transition = stops_last(transition, clone, members, needless)
@@ -250,10 +251,11 @@ class Scheduling:
         hand its role over as in a switchover."""
         if stop.resource not in self._cluster.configured.primitives:
             return False
-        if history.awaits_stop(self._cluster_state.state(stop.node), stop.entry):
-            return False
+        if self._is_disk(stop):
+            return True
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
-        return self._is_disk(stop) or all(map(self._is_in_step, (stop.resource, *heirs)))
+        is_due = history.awaits_stop(self._cluster_state.state(stop.node), stop.entry)
+        return not is_due and all(map(self._is_in_step, (stop.resource, *heirs)))
 
     def _is_disk(self, action: GraphAction) -> bool:
         return action.agent is not None and holds_disk(self._cluster.agents, action.agent, action.params)

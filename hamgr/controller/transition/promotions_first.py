@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.roles import PROMOTED, UNPROMOTED
 from hamgr.controller.transition.graph import following, nearest, with_what_waits
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
@@ -23,12 +23,14 @@ def starts_last(transition: Transition, clone: str, members: Collection[str], *,
     """The transition without the starts that a clone's promotion would wait for, nor what else waits for those; the
     same object where there are none, or a promotion or a fence waits for that.
 
-    members: the clone's primitives. refused: an instance has refused its promotion, and may do so again. Then the
-    starts go on beside it: what is missing may be on their disks, and whichever is there first takes over.
+    members: the primitives of the clone, which is globally unique. refused: an instance has refused its promotion, and
+    may do so again. Then the starts go on beside it: what is missing may be on their disks, and whichever is there
+    first takes over.
     """
     ours = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) in members]
     started = {action.resource for action in ours if action.task == "start"}
-    promotes = {action.id for action in ours if action.task == "promote" and action.resource not in started}
+    numbers = set(map(number_of, started))
+    promotes = {action.id for action in ours if action.task == "promote" and number_of(action.resource) not in numbers}
     if not started or not promotes:
         return transition
     begun = {action.id for action in ours if _begins(action, started)}

@@ -60,6 +60,27 @@ def staying(
     return transition, tuple(told)
 
 
+def none_beside_a_blocked_one(
+    cib: Cib, transition: Transition, sets: Iterable[Sequence[Peer]], schedule: Callable[[Cib], Transition]
+) -> tuple[Transition, tuple[str, ...]]:
+    """The transition without promotions beside a master that has failed and is left alone (on-fail: block), and why.
+
+    The scheduler does not count one whose group has to leave its node. sets: the instances of each that it promotes.
+    """
+    told = []
+    for peers in sets:
+        masters = (peer for peer in peers if peer.role == PROMOTED and not peer.lost)
+        failed = (peer for peer in masters if history.awaits_stop(history.node_state(cib, peer.node), peer.instance))
+        left = [
+            peer for peer in failed if not (_does(transition, "demote", [peer]) or _does(transition, "stop", [peer]))
+        ]
+        if left and left[0].score > 0:  # the disk below it has none
+            cib = _scored(cib, (peer for peer in peers if peer.role == UNPROMOTED), -INFINITY)
+            transition = schedule(cib)
+            told.append(f"{left[0].instance} has failed and stays promoted: no other is, until it is cleaned up")
+    return transition, tuple(told)
+
+
 def _could_take_over(peer: Peer, transition: Transition) -> bool:
     """Not one that is restarted first, whatever it has said last: nobody would take writes meanwhile."""
     return is_in_step(peer.instance, peer.attributes) and not _does(transition, "stop", [peer])

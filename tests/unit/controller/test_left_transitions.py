@@ -126,12 +126,17 @@ class Stepped(World):
         self.lead()
 
 
+def at_rest(text: str = SET) -> Stepped:
+    world = Stepped(text)
+    world.rest()
+    world.done.clear()
+    return world
+
+
 def played(text: str, story: Callable[[Stepped], object], how: str) -> Iterator[Stepped]:
     """At rest again, with everything running and monitored."""
     for count in itertools.count():
-        world = Stepped(text)
-        world.rest()
-        world.done.clear()
+        world = at_rest(text)
         story(world)
         changes = (step for step in world.steps() if not step.startswith("monitor"))
         if len(list(itertools.islice(changes, count))) < count:
@@ -221,9 +226,7 @@ def test_an_instance_that_is_half_stopped_keeps_its_turn() -> None:
 
 
 def test_no_replica_has_its_turn_while_a_failed_master_is_stopped() -> None:
-    world = Stepped(SET)
-    world.rest()
-    world.done.clear()
+    world = at_rest()
     world.order("restart", resource="a")
     world.fail("db:0", Ocf.FAILED_PROMOTED)
     world.rest()
@@ -238,3 +241,51 @@ def test_a_disk_of_a_set_is_renamed_and_no_client_notices(how: str) -> None:
 
     for world in played(SET, story, how):
         assert sorted(world.done) == ["stop disk:0", "stop disk:1"]
+
+
+def test_a_failed_master_is_stopped_first_though_its_demotion_was_on_record_and_never_begun() -> None:
+    world = at_rest()
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.after("stop svc")
+    world.etcd.answering = False
+    world.advance(0.05)
+    world.leave("event")
+    world.etcd.answering = True
+    world.cluster_state.flush()
+    world.rest()
+    assert (world.violations, world.failed) == ([], set())
+
+
+def test_a_master_that_refuses_to_leave_keeps_no_replica_from_its_turn() -> None:
+    world = at_rest()
+    world.refuses = "demote"
+    world.order("ban", resource="a", node=world.where("db:0")[0])
+    world.rest()
+    world.refuses = "demote"
+    world.order("reseed", instance="db:1")
+    world.rest()
+    assert "start db:1" in world.done
+
+
+def test_no_failure_waits_for_the_probe_of_a_disk_that_nothing_uses() -> None:
+    world = at_rest()
+    more = "  - {id: other, agent: volume, params: {claim: other}}\nconstraints:\n"
+    world.change("constraints:\n", more + "  - order: {first: a, then: other, kind: Optional}\n")
+    world.advance()
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    for _ in range(30):
+        world.advance()
+        for op in [each for each in world.executor.in_flight if each.resource != "other"][:1]:
+            world.end(op)
+    assert "demote db:0" in world.done
+
+
+def test_nobody_is_promoted_beside_a_blocked_master_whose_node_is_in_standby() -> None:
+    monitors = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: block}, {interval: 2s}]}"
+    world = at_rest(SET.replace("max_lag: 5s}}", f"max_lag: 5s}}, {monitors}}}"))
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.rest()
+    world.order("standby", node=world.where("db:0")[0], on=True)
+    world.rest()
+    assert not world.violations
+    assert world.transitions.waiting_restarts[0].startswith("db:0 has failed and stays promoted")
