@@ -364,7 +364,8 @@ def _unreadable_record(value: object) -> Callable[[SetCluster], None]:
         stage.wait(lambda: any(each.code == "waiting" for each in stage.events()[began:]), 40, "its start to wait")
         stage.put_record(record)
         assert uid_of(stage.instance(master=True)) == master
-        assert not [each.text for each in stage.events()[began:] if each.code == "fence"]
+        told = [each for each in stage.events()[began:] if each.code == "fence" or each.text.startswith("start of")]
+        assert not [each.text for each in told if each.level != "info"]
 
     return strike
 

@@ -47,6 +47,7 @@ from hamgr.kube.host import HostView
 from hamgr.kube.nodes import back_at
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
+    ANNOTATION_PARKED,
     LABEL_CLUSTER,
     LABEL_RESOURCE,
     NODE,
@@ -62,7 +63,7 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
-from hamgr.kube.pods import PodState, has_ended, is_parked, judge_pod, node_of
+from hamgr.kube.pods import PodState, has_ended, has_run, is_parked, judge_pod, node_of
 from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, in_use, volume_of, written_sources
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
@@ -146,6 +147,11 @@ def to_stay(wanted: str, warm: Sequence[str], warming: Sequence[str], *, able: b
     return {*others[:1], *([wanted] if able else [])}
 
 
+def _has_started_by_itself(pod: Mapping[str, Any]) -> bool:
+    """Whether it was parked and runs, and no start has taken it over."""
+    return ANNOTATION_PARKED in annotations_of(pod) and has_run(pod) and not (has_ended(pod) or is_terminating(pod))
+
+
 def _serves(pod: Mapping[str, Any]) -> bool:
     return judge_pod(pod).state is PodState.READY
 
@@ -202,11 +208,14 @@ class Parking:
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
-        """The node on which a warm parked pod of a resource waits; empty: there is none."""
+        """The node on which a warm parked pod of a resource waits; empty: there is none. Before all others comes one
+        to which Kubernetes has given the disk, while nobody led say: a start anywhere else would fail."""
         cache = self._cache
         if cache is None:
             return ""
-        return next(iter(self._warm(self._pods(resource, cache), cache)), "")
+        pods = self._pods(resource, cache)
+        started = (node_of(pod) for pod in pods if _has_started_by_itself(pod))
+        return next(iter((*started, *self._warm(pods, cache))), "")
 
     def _warm(self, pods: Iterable[Obj], cache: Cache) -> list[str]:
         """The nodes on which a warm parked pod waits."""

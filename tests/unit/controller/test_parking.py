@@ -328,6 +328,16 @@ def test_a_standby_is_a_parked_pod_whose_disk_its_kubelet_has_reported() -> None
     assert parking.standby_of("db") == ""
 
 
+def test_so_is_one_that_has_got_the_disk_while_nobody_led(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The disk was started where it had been, which failed, and kept it off that node for ten minutes."""
+    started, pods = _pod("n2", parked=True) | {"status": {"phase": "Running"}}, Pods()
+    monkeypatch.setattr(pods, "list", lambda *_args, **_options: [started])
+    parking = parking_of(at_rest(), pods)
+    assert parking.standby_of("db") == "n2"
+    started["metadata"]["annotations"] = {}  # a start has taken it over
+    assert parking.standby_of("db") == ""
+
+
 def test_parked_pods_elsewhere_make_way_once_for_each_transition_that_starts_theirs() -> None:
     """They would win the disk that is meant for another node."""
     world = World(FILE)
