@@ -29,22 +29,24 @@ def readers(peers: Iterable[Peer], *, fallback: bool) -> frozenset[tuple[str, st
 def settle_labels(ctx: ActionContext, *, nobody: bool = False) -> ActionResult:
     """Label those that may serve reads now, and no others; nobody: none at all. Raises KubeError, ActionTimeout."""
     while True:
-        allowed = frozenset[tuple[str, str]]()
-        if not nobody:
-            allowed = readers(ctx.peers_of(ctx.text("resource")), fallback=ctx.flag("fallback"))
-        if _label(ctx, allowed):
+        peers = () if nobody else tuple(ctx.peers_of(ctx.text("resource")))
+        allowed = readers(peers, fallback=ctx.flag("fallback"))
+        unprobed = {peer.instance for peer in peers if peer.unsure}
+        if _label(ctx, allowed, unprobed):
             names = ", ".join(sorted(instance for instance, _ in allowed))
-            return ActionResult(Ocf.OK, f"{names} serve reads" if names else "no instance may serve reads just now")
+            otherwise = "instances are being probed" if unprobed else "no instance may serve reads just now"
+            return ActionResult(Ocf.OK, f"{names} serve reads" if names else otherwise)
         if ctx.over():
             raise ActionTimeout("pods change faster than they can be labeled")
 
 
-def _label(ctx: ActionContext, allowed: Collection[tuple[str, str]]) -> bool:
-    """False: a pod was changed by somebody else meanwhile, its kubelet as a rule; look again."""
+def _label(ctx: ActionContext, allowed: Collection[tuple[str, str]], unprobed: Collection[str]) -> bool:
+    """False: a pod was changed by somebody else meanwhile, its kubelet as a rule; look again. unprobed: instances
+    that keep what they have until more is known."""
     kube, settled = access(ctx).kube, True
     for pod in of_resource(kube, ctx.cluster, ctx.text("resource"), ctx.text("namespace")):
         may = (instance_of(pod), node_of(pod)) in allowed and not is_parked(pod)
-        if may == (LABEL_READS in labels_of(pod)):
+        if may == (LABEL_READS in labels_of(pod)) or instance_of(pod) in unprobed:
             continue
         try:
             set_reads(kube, pod, allowed=may)

@@ -119,7 +119,8 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
         struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
-        if another or struck or (not busy and at - last > _REST_S):
+        ordered = event.code == "order" and stories and stories[-1].is_unasked and _is_over_before(stories[-1], event)
+        if another or struck or ordered or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
         busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
@@ -163,8 +164,8 @@ def _is_fault(event: Event) -> bool:
 
 
 def _is_over_before(story: _Story, fault: Event) -> bool:
-    """Whether all that it has interrupted serves again or is not to, so that a fault is another story. What a monitor
-    finds right after a disturbance may have come of that."""
+    """Whether all that it has interrupted serves again or is not to, so that a fault or an order is another story.
+    What a monitor finds right after a disturbance may have come of that."""
     outages = list(_outages(story))
     if fault.code == "operation" and (story.is_unasked or story.failures or any(story.of("fence"))):
         ends = [seconds(outage.until) for outage in outages if outage.until]

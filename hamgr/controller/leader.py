@@ -396,4 +396,4 @@ class Leader:
         elif run.graph.failed or run.has_fenced:
             self._transitions.ask_again(f"transition {run.number} could not be completed")
         else:  # asked again at once, the scheduler would say the same for ever
-            self._recorder.emit("transition_stuck", run.why_stuck(), level="error", number=run.number)
+            self._recorder.emit("transition_stuck", run.why_stuck(), level="warning", number=run.number)

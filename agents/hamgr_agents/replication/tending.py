@@ -246,7 +246,9 @@ def _replica(group: Group, number: int) -> Replica:
     if now is None or (now.master, now.port) != (at.host, at.port):
         trouble = "does not follow the master yet"
     elif now.io != "Yes" or not now.sql:
-        trouble = f"does not replicate: {now.trouble or now.io}"
+        trouble = (
+            f"does not replicate: {now.trouble or ('it is stopped' if now.io in ('Yes', 'No') else 'it connects')}"
+        )
     else:
         trouble = ""
     return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=seen.behind_s())

@@ -72,7 +72,8 @@ class Insight:
     transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
     primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
     primitive, what is missing outside for its start. held_up: by primitive, the action that is held up and keeps it
-    from starting. refused: by primitive, why its promotion was. constraints: those in force.
+    from starting. refused: by primitive, why its promotion was. constraints: those in force. unprobed: what ran until
+    its history was dropped, by `hamgr refresh` say.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -84,6 +85,7 @@ class Insight:
     held_up: Mapping[str, str] = field(default_factory=dict)
     refused: Mapping[str, str] = field(default_factory=dict)
     constraints: tuple[Constraint, ...] = ()
+    unprobed: frozenset[str] = frozenset()
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -295,9 +297,15 @@ def _has_promoted(clone: ResourceStatus) -> bool:
 
 def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     down = down_in(resource)
-    if down:
+    is_unpromoted = resource.promotable and not _has_promoted(resource)
+    unprobed = insight.unprobed.intersection(leaf.id for leaf in primitives(resource))
+    if unprobed and (down or is_unpromoted) and unprobed.issuperset(leaf.id for leaf in down):
+        text = f"{resource.id} is being probed: whether it still runs is not known yet"
+        found = Finding("resource-down", f"{text} (`hamgr events` shows how far it is)", CRITICAL, resource=resource.id)
+        yield Lasting(found, until_then=Finding("resource-recovering", text, resource=resource.id))
+    elif down:
         yield _down(resource, down, doc, insight)
-    elif resource.promotable and not _has_promoted(resource):
+    elif is_unpromoted:
         yield _unpromoted(resource, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):

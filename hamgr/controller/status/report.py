@@ -188,6 +188,7 @@ class Reporter:
             host=self._observations.host,
         )
         moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
+        entries = (entry for state in (() if cib is None else cib.node_states) for entry in state.resources)
         insight = Insight(
             under_way=frozenset(moving),
             held_up={
@@ -203,6 +204,7 @@ class Reporter:
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
             refused=self._refusals.promotions,
             constraints=() if cib is None else cib.constraints,
+            unprobed=frozenset(entry.id for entry in entries if not entry.ops and entry.started is not None),
         )
         situation = self._outlook.situation() if self._outlook.is_complete else None
         return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight, situation)

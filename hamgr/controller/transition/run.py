@@ -79,7 +79,7 @@ class TransitionRun:
         more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
         return (
             f"transition {self.number} cannot go on: what is to be done to {', '.join(names[:_NAMED]) or 'the nodes'}"
-            f"{more} waits in a circle, or for what cannot happen. Look at the order constraints"
+            f"{more} waits in a circle, or for what cannot happen: look at order constraints, and what is not managed"
         )
 
     def admitted(self, ready: Sequence[GraphAction], others: Iterable[GraphAction]) -> list[GraphAction]:

@@ -14,7 +14,7 @@ from hamgr_agents.service import ServiceAgent
 from hamgr.executor.agent import ALSO_STOPPED, ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
-from hamgr.kube.objects import ENDPOINT_SLICE, POD, SERVICE, labels_of
+from hamgr.kube.objects import ENDPOINT_SLICE, LABEL_READS, POD, SERVICE, labels_of
 from hamgr.kube.pods import Judgment, PodState, unready_run
 from hamgr.kube.services import endpoints, lead_to, leads_to
 
@@ -150,6 +150,16 @@ def test_the_service_for_reads_is_looked_at_after_its_start_as_well(world: Scrip
     wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED)
     world.kube.delete(path, uid=edited["metadata"]["uid"], grace=0)
     wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.NOT_RUNNING)
+
+
+def test_an_instance_that_is_yet_to_be_probed_keeps_its_readers(world: ScriptedCluster, context: Context) -> None:
+    """After `hamgr refresh` their connections were reset."""
+    add_pod(world, "n2", "1", **{LABEL_READS: "yes"})
+    ctx = context("ip", "n1", role="unpromoted", manage="true", **PARAMS)
+    for unsure in (True, False):
+        peers = (Peer("db:1", 1, unsure=unsure),)
+        assert AGENT.perform("start", replace(ctx, peers_of=lambda _name, peers=peers: peers)).rc is Ocf.OK
+        assert (LABEL_READS in labels_of(world.kube.get(POD.path("db-1-n2", "default")))) is unsure
 
 
 def test_each_slice_keeps_its_family_and_follows_the_pod_also_without_ports(world: ScriptedCluster) -> None:

@@ -78,6 +78,19 @@ def test_a_node_crashed():
     assert one.steps[3].text == "node n1 is lost: move database (n1 -> n3)"
 
 
+def test_what_is_ordered_right_after_an_outage_is_another_story():
+    """The time until its end counted as part of the outage."""
+    log = a_crash()
+    log.add(20, "order", "anna ordered: move database n2")
+    log.decide(20.01, "anna has ordered a move", "move", "n3", "n2")
+    log.start(20.5, "mariadb", "mariadb", "n3", task="stop")
+    for at_s, (name, agent) in zip((21, 22, 22.5), PARTS, strict=True):
+        log.start(at_s, name, agent, "n2")
+    log.ended(23)
+    crash, move = incidents(log.events, [fence(11.02)])
+    assert (crash.outages[0].took_s, move.ordered, move.outages[0].took_s) == (13.25, True, 2.1)
+
+
 def test_where_the_time_went():
     (one,) = incidents(a_crash().events, [fence(11.02)])
     spent = {part.name: round(part.until_s - part.from_s, 3) for part in phases(one)}

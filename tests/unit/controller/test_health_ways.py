@@ -13,6 +13,7 @@ import pytest
 from fixtures.leader_world import FILE, World, at_once, published_by
 
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
+from hamgr.cib import history
 from hamgr.controller.placement.node_constraints import NodeRule
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.status.draft import Draft
@@ -215,6 +216,14 @@ def starting() -> World:
     return world
 
 
+def refreshed() -> World:
+    world = running(ONE)
+    world.cluster_state.update(world.where("db")[0], lambda state: history.doubt(state, "db", findable=True))
+    world.transitions.reschedule("a refresh")
+    world.until(lambda: bool(world.ops("monitor")))
+    return world
+
+
 BEHIND = with_more(
     "  - {id: first, agent: dummy, meta: {target-role: Stopped}}\nconstraints:\n  - order: {first: first, then: db}\n"
 )
@@ -316,6 +325,7 @@ WAYS = {
     ),
     "it waits for a Secret": Way(lacks_a_secret, ("should run: db waits: Secret default/db does not exist",)),
     "it is being started": Way(starting, ("db is down: it is being started",), "resource-recovering", WARNING),
+    "it is being probed": Way(refreshed, ("db is being probed",), "resource-recovering", WARNING),
 }
 
 
