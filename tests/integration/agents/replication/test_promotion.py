@@ -718,6 +718,7 @@ def test_a_replica_that_follows_again_while_it_is_being_disarmed_stays_armed(
     master, other, late = made.databases
     late.kill()
     made.gone = {2}
+    wait_until(lambda: len(master.sql("SHOW SLAVE HOSTS")) == 1)  # or its return would wait for the master's turn
     begun_before = made.group(0)
     have_everything = tending._have_everything
 
