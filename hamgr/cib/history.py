@@ -292,7 +292,7 @@ def forget_pending(
     stopping = [h.id for h in pending if is_being_stopped(h)]
     recovering = [h.id for h in pending if _has_failed(h) and _is_under_way(h, ("demote",))]
     probed = tuple(h.id for h in pending if h.id not in (*stopping, *recovering) and findable(h))
-    unprobed = (h for h in state.resources if not h.ops and h.started is not None)
+    unprobed = (h for h in state.resources if is_unprobed(h))
     assumed = (*(h.id for h in pending if h.id not in probed), *(h.id for h in unprobed if not findable(h)))
     state = _map_histories(_unprobed(state, probed), stopping, _stop_taken_back)
     return _map_histories(state, set(assumed) - set(stopping), _assumed_running), probed, assumed
@@ -442,7 +442,12 @@ def may_run(entry: ResourceHistory) -> bool:
 
 def is_unsure(entry: ResourceHistory) -> bool:
     """Whether an operation on a resource is under way, or it has to be looked for after it was started once."""
-    return _is_under_way(entry) or (not entry.ops and entry.started is not None)
+    return _is_under_way(entry) or is_unprobed(entry)
+
+
+def is_unprobed(entry: ResourceHistory) -> bool:
+    """Whether it was started once, and its history was dropped since."""
+    return not entry.ops and entry.started is not None
 
 
 def degraded(state: NodeState) -> dict[str, str]:

@@ -13,6 +13,7 @@ import structlog
 
 from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict
+from hamgr.cib import history
 from hamgr.controller.apart import Submit
 from hamgr.controller.leader import Leader
 from hamgr.controller.nodes.membership import UP, MembershipState
@@ -204,7 +205,7 @@ class Reporter:
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
             refused=self._refusals.promotions,
             constraints=() if cib is None else cib.constraints,
-            unprobed=frozenset(entry.id for entry in entries if not entry.ops and entry.started is not None),
+            unprobed=frozenset(entry.id for entry in entries if history.is_unprobed(entry)),
         )
         situation = self._outlook.situation() if self._outlook.is_complete else None
         return _Making(self._submit(partial(self._timed, draft.filled_in)), None if cib is None else insight, situation)

@@ -99,7 +99,7 @@ def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks
     """What belongs with an instance that ran until its history was dropped, by configured ids. disks: those that are
     about to be probed. One that is known to be nowhere is in use if its group runs: it was renamed, or added."""
     entries = [entry for state in states for entry in state.resources]
-    unprobed = {base_of(entry.id) for entry in entries if not entry.ops and history.is_unsure(entry)}
+    unprobed = {base_of(entry.id) for entry in entries if history.is_unprobed(entry)}
     active = {entry.id for entry in entries if history.is_active(entry)} if disks else set()
     unprobed |= {base_of(disk) for disk in disks if disk not in active and active & set(configured.companions(disk))}
     return set().union(*(bound for bound in bound_together(configured.cib) if bound & unprobed)) if unprobed else set()
