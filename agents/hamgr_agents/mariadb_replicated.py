@@ -755,7 +755,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             terms=terms,
             disk=lambda number: self._disk(ctx, number),
             seed=lambda number: next((_told_to_prepare(pod, SEEDED) for pod in self._running(ctx, number)), ""),
-            loss_order=f"`hamgr switchover {ctx.resource} {ctx.node} --accept-loss`",
+            resource=ctx.resource,
+            node=ctx.node,
         )
 
     def _locate(self, ctx: ActionContext, number: int, name: str) -> Login:

@@ -12,7 +12,7 @@ from hamgr.executor.agent import ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, READS, UNPROMOTED, Peer
 from hamgr.kube.errors import Conflict, NotFound
-from hamgr.kube.objects import LABEL_READS, instance_of, labels_of
+from hamgr.kube.objects import LABEL_READS, Obj, instance_of, labels_of
 from hamgr.kube.pods import is_parked, node_of, of_resource
 from hamgr.kube.services import set_reads
 from hamgr_agents.observation import access
@@ -30,9 +30,11 @@ def settle_labels(ctx: ActionContext, *, nobody: bool = False) -> ActionResult:
     """Label those that may serve reads now, and no others; nobody: none at all. Raises KubeError, ActionTimeout."""
     while True:
         peers = () if nobody else tuple(ctx.peers_of(ctx.text("resource")))
-        allowed = readers(peers, fallback=ctx.flag("fallback"))
-        unprobed = {peer.instance for peer in peers if peer.unsure}
-        if _label(ctx, allowed, unprobed):
+        pods = of_resource(access(ctx).kube, ctx.cluster, ctx.text("resource"), ctx.text("namespace"))
+        unprobed = {peer.instance for peer in peers if peer.unsure and not peer.lost}  # they keep what they have
+        is_served = any(instance_of(pod) in unprobed and LABEL_READS in labels_of(pod) for pod in pods)
+        allowed = readers(peers, fallback=ctx.flag("fallback") and not is_served)
+        if _label(ctx, [pod for pod in pods if instance_of(pod) not in unprobed], allowed):
             names = ", ".join(sorted(instance for instance, _ in allowed))
             otherwise = "instances are being probed" if unprobed else "no instance may serve reads just now"
             return ActionResult(Ocf.OK, f"{names} serve reads" if names else otherwise)
@@ -40,13 +42,12 @@ def settle_labels(ctx: ActionContext, *, nobody: bool = False) -> ActionResult:
             raise ActionTimeout("pods change faster than they can be labeled")
 
 
-def _label(ctx: ActionContext, allowed: Collection[tuple[str, str]], unprobed: Collection[str]) -> bool:
-    """False: a pod was changed by somebody else meanwhile, its kubelet as a rule; look again. unprobed: instances
-    that keep what they have until more is known."""
+def _label(ctx: ActionContext, pods: Iterable[Obj], allowed: Collection[tuple[str, str]]) -> bool:
+    """False: a pod was changed by somebody else meanwhile, its kubelet as a rule; look again."""
     kube, settled = access(ctx).kube, True
-    for pod in of_resource(kube, ctx.cluster, ctx.text("resource"), ctx.text("namespace")):
+    for pod in pods:
         may = (instance_of(pod), node_of(pod)) in allowed and not is_parked(pod)
-        if may == (LABEL_READS in labels_of(pod)) or instance_of(pod) in unprobed:
+        if may == (LABEL_READS in labels_of(pod)):
             continue
         try:
             set_reads(kube, pod, allowed=may)

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Mapping
 from typing import ClassVar
 
-from hamgr.executor.agent import ALSO_STOPPED, ActionContext, ActionResult, Agent
+from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED
@@ -362,6 +362,8 @@ def _gone(ctx: ActionContext) -> ActionResult:
 
 def _monitor_reads(ctx: ActionContext) -> ActionResult:
     if not ctx.interval_ms:
+        if RAN_HERE in ctx.meta and _service(ctx) is not None:
+            return ActionResult(Ocf.OK)
         return ActionResult(Ocf.NOT_RUNNING, "it is on no node of its own: a start does no harm")
     labeled, service = reads.settle_labels(ctx), _service(ctx)
     if service is None:

@@ -119,7 +119,7 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
         struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
-        ordered = event.code == "order" and stories and stories[-1].is_unasked and _is_over_before(stories[-1], event)
+        ordered = event.code == "order" and not busy and stories and _has_ended(stories[-1])
         if another or struck or ordered or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
@@ -163,9 +163,14 @@ def _is_fault(event: Event) -> bool:
     return ((event.code == "node" or by_monitor) and event.level != "info") or _is_ailing(event)
 
 
+def _has_ended(story: _Story) -> bool:
+    """Whether something was disturbed, and nothing is down for that any more, so that an order is another story."""
+    return story.first is not None and not _still_down(story)
+
+
 def _is_over_before(story: _Story, fault: Event) -> bool:
-    """Whether all that it has interrupted serves again or is not to, so that a fault or an order is another story.
-    What a monitor finds right after a disturbance may have come of that."""
+    """Whether all that it has interrupted serves again or is not to, so that a fault is another story. What a monitor
+    finds right after a disturbance may have come of that."""
     outages = list(_outages(story))
     if fault.code == "operation" and (story.is_unasked or story.failures or any(story.of("fence"))):
         ends = [seconds(outage.until) for outage in outages if outage.until]

@@ -8,7 +8,7 @@ in them than a command knows.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from hamgr.api.exits import Exit
@@ -372,6 +372,11 @@ class Cleanup(Request[Cleaned]):
     resource: str = ""
     node: str = ""
     everything: bool = False
+
+    def told(self) -> str:
+        """By the command's name."""
+        plain = Request.told(replace(self, everything=False))
+        return plain.replace(self.kind, "refresh", 1) if self.everything else plain
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 # Execution statuses (Pacemaker's PCMK_EXEC_*).
 PENDING, DONE, CANCELLED, TIMEOUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4
 _UNDEGRADED = {190: 0, 191: 8}  # what serves and has something the matter with it counts as what serves
-_RUNS_PROMOTED = 8
+_NOT_RUNNING, _RUNS_PROMOTED = 7, 8
 _PROMOTES = {("promote", 0), ("monitor", 8), ("monitor", 9), ("monitor", 191)}  # operation and exit code
 _DEMOTES = {("start", 0), ("migrate_from", 0), ("demote", 0), ("monitor", 0), ("monitor", 190)}
 CRM_FEATURE_SET = "3.16.2"
@@ -256,7 +256,7 @@ def forget_recurring(state: NodeState) -> NodeState:
 
 def _without_recurring(entry: ResourceHistory) -> ResourceHistory:
     def stays(op: OpRecord) -> bool:
-        return not op.interval_ms or (op.id == f"{entry.id}_last_failure_0" and not _is_taken_back(entry, op))
+        return not op.interval_ms or (op is _last_failure(entry) and not _is_taken_back(entry, op))
 
     return replace(entry, ops=tuple(filter(stays, entry.ops)))
 
@@ -336,7 +336,7 @@ def _assumed_running(entry: ResourceHistory) -> ResourceHistory:
     that one has to be demoted before another one is promoted, and a failure of it stays."""
     changes_role = _is_under_way(entry, ("promote", "demote"))
     task, rc = ("monitor", _RUNS_PROMOTED) if changes_role or was_promoted(entry) else ("start", 0)
-    failures = [op for op in entry.ops if rc and _has_failed(entry) and op.id == f"{entry.id}_last_failure_0"]
+    failures = [op for op in entry.ops if rc and _has_failed(entry) and op is _last_failure(entry)]
     last = max(entry.ops, key=lambda op: op.call_id, default=OpRecord("start"))
     key = last.transition_key or "-1:-1:0:hamgr"
     action, transition, _, controller = [*key.split(":", 3), "", "", "", ""][:4]
@@ -373,7 +373,7 @@ def note_outcome(state: NodeState, result: Result) -> NodeState:
     record is gone, or what comes after it repairs it; a start has a `Started` of its own."""
 
     def noted(entry: ResourceHistory) -> ResourceHistory:
-        failure = next((op for op in entry.ops if op.id == f"{entry.id}_last_failure_0"), None)
+        failure = _last_failure(entry)
         repairs = failure is None or result.brought_by == "start" or _is_taken_back(entry, failure)
         has_failed = (result.failed and not result.is_probe) or (_has_failed(entry) and not repairs)
         if entry.started is None or result.operation == "notify" or has_failed == _has_failed(entry):
@@ -483,6 +483,16 @@ def not_running(state: NodeState, resource: str) -> tuple[str, ...]:
 def _says_down(op: OpRecord) -> bool:
     last = op.id.endswith("_last_0") and op.op_status == DONE
     return last and (op.operation, op.rc) in (("stop", 0), ("monitor", 7))
+
+
+def was_found_gone(state: NodeState, resource: str) -> bool:
+    """Whether a resource's last failure on the node is no more than that it did not run."""
+    failures = (_last_failure(entry) for entry in state.resources if entry.id == resource)
+    return any(failure is not None and failure.rc == _NOT_RUNNING for failure in failures)
+
+
+def _last_failure(entry: ResourceHistory) -> OpRecord | None:
+    return next((op for op in entry.ops if op.id == f"{entry.id}_last_failure_0"), None)
 
 
 def fail_counts(state: NodeState) -> dict[str, int]:

@@ -41,7 +41,7 @@ from hamgr.controller.round.leaving_nodes import LeavingNodes
 from hamgr.controller.round.node_monitor import NodeMonitor
 from hamgr.controller.round.scheduling import SchedulerFailed, Scheduling
 from hamgr.controller.round.start_rules import StartRules
-from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.controller.standby.preference import StandbyPreference, Standbys
 from hamgr.controller.state.cluster import attributes_of
 from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.history_repair import HistoryRepair
@@ -70,14 +70,13 @@ class Leader:
         disks: Disks,
         *,
         settled: Callable[[], bool],
-        standby_of: Callable[[str], str],
+        standbys: Standbys,
         end_pod: Ending,
     ) -> None:
         """Begin with what earlier leaders recorded.
 
         settled: whether our own view of etcd has been whole for long enough to believe that a missing member is silent.
-        standby_of: where a warm parked pod of a resource waits, as `Parking.standby_of`. end_pod: has a pod deleted
-        gracefully.
+        end_pod: has a pod deleted gracefully.
         """
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -101,7 +100,7 @@ class Leader:
         self.leaving_nodes = LeavingNodes(parts, fences)
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
         self._actions = TransitionActions(parts)
-        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standby_of)
+        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standbys)
         self.refusals = Refusals(parts.clock)
         self._results = OperationResults(
             *(parts, self._actions, self.waiting, self.refusals, self._standby_preference, self._history_repair),

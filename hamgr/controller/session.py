@@ -129,7 +129,7 @@ class LeaderSession:
         self._leader = Leader(
             *(parts, fences, targets, disks),
             settled=loop.settled,
-            standby_of=self._parking.standby_of,
+            standbys=self._parking,
             end_pod=self._background.endings.end,
         )
         self._reporter = Reporter(

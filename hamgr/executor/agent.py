@@ -52,6 +52,7 @@ class ActionResult:
 
 
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false
+RAN_HERE = "ran_here"  # in the meta of a probe: it ran on this node until its history was dropped
 PARKED_MAY_STAY = "parked_may_stay"  # in a stop's meta: names of pods, separated by spaces
 STILL_CONFIGURED = "still_configured"
 """In the meta of the stop of what has left the cluster file: the instances on its node that have not, the same way."""

@@ -79,7 +79,7 @@ class Peer:
     number: 0 of all instances of an anonymous clone. node: where it is, empty: nowhere. lost: that node is lost, or
     being fenced. pod_ip: of its pod, empty while that has none. attributes: the transient attributes of its node.
     params: with which it was started there, without secrets. unsure: it is on no node by the records, but has yet to
-    be probed where it ran: nothing proves its end.
+    be probed where it ran, which is the node that `lost` is about then: nothing proves its end.
     """
 
     instance: str

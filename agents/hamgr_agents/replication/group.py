@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
-from hamgr_agents.replication.recovery import LOSS_ORDER
+from hamgr_agents.replication.recovery import loss_order
 from hamgr_agents.replication.steps import Source
 from hamgr_agents.replication.view import Seen, look
 from hamgr_agents.sql import Admit, Login, Session
@@ -55,8 +55,8 @@ class Group:
     is lost or being fenced.
 
     locate(number): how that one is asked now; raises Away. disk(number): which disk it has; empty: not known.
-    seed(number): by which order its pod has had its data replaced; empty: by none. loss_order: the command by which an
-    operator has this instance promoted whatever is lost.
+    seed(number): by which order its pod has had its data replaced; empty: by none. resource, node: of this
+    instance, as commands take them.
     """
 
     me: int
@@ -69,7 +69,13 @@ class Group:
     terms: Terms
     disk: Callable[[int], str] = lambda _number: ""
     seed: Callable[[int], str] = lambda _number: ""
-    loss_order: str = LOSS_ORDER
+    resource: str = "SET"
+    node: str = "NODE"
+
+    @property
+    def loss_order(self) -> str:
+        """The command by which an operator has this instance promoted, whatever is lost."""
+        return loss_order(self.resource, self.node)
 
     def record(self) -> SetRecord:
         """As it is in etcd now. Raises ValueError."""

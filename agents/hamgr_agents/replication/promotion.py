@@ -13,15 +13,15 @@ from hamgr_agents.replication.group import Away, Group, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.record import LOST, Handover, SetRecord
 from hamgr_agents.replication.recovery import (
-    CHOOSE,
     IF_LOST,
-    LOSS_ORDER,
     SET_BACK,
     Heard,
     Promote,
     Refuse,
+    how_to_choose,
     judge,
     left_behind,
+    loss_order,
     surpassing,
 )
 from hamgr_agents.replication.settings import ACCOUNTS, server_id
@@ -219,7 +219,8 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
 def _set_back(group: Group, record: SetRecord, master: int) -> SetBack:
     """Somebody may have wanted that, so it takes an order to promote another one in its place, too."""
     told = f"{group.name(master)} lacks what it has had, up to {record.reached.position().shown()}, {SET_BACK}"
-    return SetBack(f"{told}. {LOSS_ORDER} goes on with the data on NODE: its own, or a replica's later ones")
+    order = loss_order(group.resource)
+    return SetBack(f"{told}. {order} goes on with the data on NODE: its own, or a replica's later ones")
 
 
 def _last_of(group: Group, master: int) -> Seen | None:
@@ -256,7 +257,7 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     if group.me in record.unrelated or _have_parted(own, seen) or own.state.has_parted(seen.state):
         if not accepted_by:
             told = f"{name} and {old} each have transactions that the other never had"
-            raise Refused(f"{told}: {CHOOSE}", master)
+            raise Refused(f"{told}: {how_to_choose(group.resource)}", master)
         return _by_order(group, session, record, until, accepted_by)
     filtered = own.why_no_copy(had_filter=True) if own.filters() or group.me in record.incomplete else ""
     if filtered and not accepted_by:

@@ -14,14 +14,20 @@ from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
-LOSS_ORDER = "`hamgr switchover SET NODE --accept-loss`"
-"""The order to go on whatever is lost, where set and node are not known."""
 IF_LOST = "Only if that is lost for good"
 """With which the way out of waiting for a disk begins."""
-CHOOSE = f"{LOSS_ORDER} goes on with the one on NODE: take the one that was the master last"
-"""What to do where instances have parted, and nothing tells which of them clients have written to."""
 SET_BACK = "as when a backup was restored or a disk was set back"
 """How an instance comes to lack what it has had."""
+
+
+def loss_order(resource: str = "SET", node: str = "NODE") -> str:
+    """The command by which an operator has the instance on a node promoted, whatever is lost."""
+    return f"`hamgr switchover {resource} {node} --accept-loss`"
+
+
+def how_to_choose(resource: str) -> str:
+    """What to do where instances have parted, and nothing tells which of them clients have written to."""
+    return f"{loss_order(resource)} goes on with the one on NODE: take the one that was the master last"
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,12 +69,12 @@ def judge(
     heard: Mapping[int, Heard],
     missing: Mapping[int, str],
     accepted_by: str = "",
-    loss_order: str = LOSS_ORDER,
+    order: str = "",
 ) -> Promote | Refuse:
     """Whether instance ``me`` may be promoted. ``missing``: who was not heard, and how it is called.
 
     accepted_by: the operator who has ordered to go on whatever is lost. Then one in trouble will do, unless another
-    one in none has as much. loss_order: as in `Group`.
+    one in none has as much. order: as `Group.loss_order`.
     """
     heard = {number: _by_marks(record, number, heard) for number in heard}
     own = heard[me]
@@ -85,7 +91,7 @@ def judge(
         return Promote(f"{own.name} goes on: it was the master, and has its disk")
     awaited = _awaited(record, heard, missing)
     if awaited and not accepted_by:
-        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}: {loss_order}")
+        return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}: {order or loss_order()}")
     everything = highest(each.has for number, each in heard.items() if record.master in (None, number))
     if record.master not in heard:
         everything = highest(each.has for each in heard.values())

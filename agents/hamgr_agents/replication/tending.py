@@ -12,7 +12,7 @@ from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, n
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
-from hamgr_agents.replication.recovery import CHOOSE
+from hamgr_agents.replication.recovery import how_to_choose
 from hamgr_agents.replication.settings import report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -366,7 +366,7 @@ def tend_replica(group: Group, since: Since) -> State:
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
         return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
     if apart and record.is_guess and master.read_only:  # it may be the real master
-        return _beside_a_guess(group.name(record.master), seen, master)
+        return _beside_a_guess(group, group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
         _disarm(group, record, seen)
         return _unrelated(group, record, apart or seen.state, master.state.before_marks(seen.state))
@@ -461,12 +461,13 @@ def _disarm(group: Group, record: SetRecord, seen: Seen) -> None:
         group.update(lambda now: replace(now.disarmed(group.me), alone=now.alone or why))
 
 
-def _beside_a_guess(guessed: str, seen: Seen, master: Seen) -> State:
+def _beside_a_guess(group: Group, guessed: str, seen: Seen, master: Seen) -> State:
     """Of an instance with transactions that the guessed master never had."""
     told = f"{LOST}; it has transactions that {guessed} never had, up to {seen.state.beyond(master.state)}"
     if lacking := master.state.beyond(seen.state):
         told += f", and lacks some of {guessed}, up to {lacking}"
-    return State(f"{told}. If nobody is promoted, {CHOOSE}", "nobody was promoted yet", fit=seen.replication is None)
+    told += f". If nobody is promoted, {how_to_choose(group.resource)}"
+    return State(told, "nobody was promoted yet", fit=seen.replication is None)
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:

@@ -21,9 +21,11 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
 from hamgr.controller.transition.last_start import STARTS, as_started, started_with, timeout_ms
 from hamgr.controller.transition.notify_facts import notify_facts
+from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.run import TransitionRun, concluded
-from hamgr.executor.agent import ALSO_STOPPED, GLOBALLY_UNIQUE, PARKED_MAY_STAY, STILL_CONFIGURED
+from hamgr.executor.agent import ALSO_STOPPED, GLOBALLY_UNIQUE, PARKED_MAY_STAY, RAN_HERE, STILL_CONFIGURED
 from hamgr.executor.operations import Op, OpResult
+from hamgr.executor.sets import AILING
 from hamgr.fencer.reasons import reason
 from hamgr.scheduler.transition import GraphAction
 
@@ -52,7 +54,9 @@ class TransitionActions:
             case "rsc", "cancel":
                 run.graph.confirm(action.id)
                 forget = (action.history_id, action.cancel_task, action.interval_ms)
+                well = {f"{AILING}{action.resource}": None}  # no monitor might take that back any more
                 self._cluster_state.update(action.node, lambda s: history.forget_operation(s, *forget))
+                self._cluster_state.update(action.node, lambda s: history.set_attributes(s, well))
                 return CancelMonitor(action.resource, action.cancel_task, action.interval_ms, action.node)
             case "rsc", task if task != "delete" and not self._is_done_at_once(action):
                 self._record_intent(run, action)
@@ -132,6 +136,7 @@ class TransitionActions:
             meta={
                 **action.meta,
                 "history_id": action.entry,
+                **self._of_probe(action),
                 **self._of_stop(run, action),
                 **self._of_clone(run, action),
             },
@@ -141,6 +146,11 @@ class TransitionActions:
         if record is not None:
             self._recurring[op.identity] = record
         return op
+
+    def _of_probe(self, action: GraphAction) -> Mapping[str, str]:
+        """What is on no node of its own cannot find out by itself where it runs."""
+        entries = self._cluster_state.state(action.node).resources if is_probe(action) else ()
+        return {RAN_HERE: "true"} if any(e.id == action.entry and history.is_unprobed(e) for e in entries) else {}
 
     def _of_stop(self, run: TransitionRun, action: GraphAction) -> Mapping[str, str]:
         """Which parked pods may have what a stop releases, who may go on using it, and what goes with it."""

@@ -168,6 +168,7 @@ class OperationResults:
             self._waiting.end(result.op.name, failure if failed else "", run.began)
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
+            self._forget_eviction(executed.resource, result.op.node)
         if failed:
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has failed")
         elif action is not None and in_flight and executed.rc != action.target_rc:
@@ -175,6 +176,15 @@ class OperationResults:
             self._tell_scheduler(result, f"{result.op.name} was {what} on {result.op.node}")
         elif in_flight and run is not self._transitions.run:  # what had to wait for it may go on
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has ended")
+
+    def _forget_eviction(self, resource: str, started_on: str) -> None:
+        """What `kubectl drain` has taken off a cordoned node runs elsewhere: nobody has to clean up after that."""
+        for node in {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED} - {started_on}:
+            state = self._cluster_state.state(node)
+            is_all = history.fail_counts(state).get(resource) == 1 and history.not_running(state, resource)
+            if is_all and history.was_found_gone(state, resource):
+                self._cluster_state.set_state(history.clear_failures(state, resource))
+                self._transitions.ask_again(f"that {resource} was taken off the cordoned node {node} is no failure")
 
     def _whose(self, action: GraphAction, result: OpResult) -> OpResult:
         """A probe's find, or none where what was found is another resource's: the one that it was before it was

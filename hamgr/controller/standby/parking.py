@@ -208,14 +208,20 @@ class Parking:
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
-        """The node on which a warm parked pod of a resource waits; empty: there is none. Before all others comes one
-        to which Kubernetes has given the disk, while nobody led say: a start anywhere else would fail."""
+        """The node on which a warm parked pod of a resource waits; empty: there is none."""
         cache = self._cache
         if cache is None:
             return ""
-        pods = self._pods(resource, cache)
-        started = (node_of(pod) for pod in pods if _has_started_by_itself(pod))
-        return next(iter((*started, *self._warm(pods, cache))), "")
+        return next(iter(self._warm(self._pods(resource, cache), cache)), "")
+
+    def running_standby_of(self, resource: str) -> str:
+        """The node of a parked pod to which Kubernetes has given the disk, while nobody led say, and which is not on
+        record: a start anywhere else would fail. Empty: there is none."""
+        pods = () if self._cache is None else self._pods(resource, self._cache)
+        for node in (node_of(pod) for pod in pods if _has_started_by_itself(pod)):
+            if not any(e.id == resource and history.is_active(e) for e in self._cluster_state.state(node).resources):
+                return node
+        return ""
 
     def _warm(self, pods: Iterable[Obj], cache: Cache) -> list[str]:
         """The nodes on which a warm parked pod waits."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial, reduce
+from typing import Protocol
 
 import structlog
 
@@ -13,7 +14,6 @@ from hamgr.controller.apart import Answers, NotYet
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.executor.ocf import Ocf
 from hamgr.scheduler.transition import Transition
 
 _Staying = Callable[[Cib, Mapping[str, str]], set[str]]
@@ -21,17 +21,24 @@ _Staying = Callable[[Cib, Mapping[str, str]], set[str]]
 log = structlog.get_logger(__name__)
 
 
+class Standbys(Protocol):
+    """Where a resource's standbys are, as `Parking` tells it; empty: nowhere."""
+
+    def standby_of(self, resource: str) -> str:
+        """One that is warm."""
+
+    def running_standby_of(self, resource: str) -> str:
+        """One that has the disk already."""
+
+
 class StandbyPreference:
     """Sets standbys' marks and takes them away. Used by the control thread alone."""
 
-    def __init__(
-        self, cluster: Cluster, cluster_state: ClusterState, answers: Answers, standby_of: Callable[[str], str]
-    ) -> None:
-        """standby_of: the node where a warm parked pod of a resource waits; empty: nowhere."""
+    def __init__(self, cluster: Cluster, cluster_state: ClusterState, answers: Answers, standbys: Standbys) -> None:
         self._cluster = cluster
         self._cluster_state = cluster_state
         self._answers = answers
-        self._standby_of = standby_of
+        self._standbys = standbys
         self._failed: list[tuple[str, str]] = []  # resource and node
         self._drawn: dict[str, str] = {}  # resource: standby's node, for the decision that is being made
 
@@ -44,7 +51,17 @@ class StandbyPreference:
         where it would cost the standby besides. Unless it would be moved back from there, which costs a second outage.
 
         For all of them at once: when a node is drained, there are as many as it has pods. Raises NotYet."""
-        self._drawn |= self._draw([each for each in self._failed if self._may_go(*each)], self._staying_apart)
+        left = [(resource, node) for resource, node in self._failed if not self._follow_disk(resource)]
+        self._drawn |= self._draw([each for each in left if self._may_go(*each)], self._staying_apart)
+
+    def _follow_disk(self, resource: str) -> bool:
+        """Draw a resource's group to the standby that runs already, whatever it prefers. False: there is none."""
+        for member in self._cluster.configured.companions(resource):
+            if node := self._standbys.running_standby_of(member):
+                self._cluster_state.update(node, partial(preference_rule.mark, resource=member))
+                self._drawn[member] = node
+                return True
+        return False
 
     def take_back(self) -> None:
         """The decision is put off: by then a lost node may be back, and what serves there must not be drawn away."""
@@ -61,6 +78,9 @@ class StandbyPreference:
         """The same for an instance that is about to be fenced, here and now: the fence goes by where it will start."""
         if self._may_go(resource, node):
             self._draw([(resource, node)], partial(preference_rule.staying, now=self._cluster.time()))
+
+    def _standby_of(self, resource: str) -> str:
+        return self._standbys.running_standby_of(resource) or self._standbys.standby_of(resource)
 
     def _may_go(self, resource: str, node: str) -> bool:
         """Not one that has broken down by itself both here and at its standby: what is wrong with the application must
@@ -126,6 +146,4 @@ class StandbyPreference:
 
 def _broke_down(state: NodeState, resource: str) -> bool:
     """Whether a resource has a fail count on the node, and its last failure was more than that it was found gone."""
-    failure = f"{resource}_last_failure_0"
-    was_gone = any(op.id == failure and op.rc == Ocf.NOT_RUNNING for entry in state.resources for op in entry.ops)
-    return bool(history.fail_counts(state).get(resource)) and not was_gone
+    return bool(history.fail_counts(state).get(resource)) and not history.was_found_gone(state, resource)

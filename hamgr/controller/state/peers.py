@@ -28,11 +28,11 @@ def peers_among(
     there twice.
     """
     found: dict[str, list[Peer]] = defaultdict(list)
-    unsure = set()
+    unsure: dict[str, bool] = {}  # instance: whether that is on a lost node
     for state in states:
         for entry in state.resources:
             if history.is_unsure(entry):
-                unsure.add(entry.id)
+                unsure[entry.id] = unsure.get(entry.id, False) or state.name in lost
             if base_of(entry.id) not in configured.unique or (role := role_of(entry)) == STOPPED:
                 continue
             number = number_of(entry.id) or 0
@@ -42,7 +42,8 @@ def peers_among(
     placed = {peer.instance for peers in found.values() for peer in peers}
     for instance in configured.primitives.keys() - placed:
         if (missing := number_of(instance)) is not None:
-            found[base_of(instance)].append(Peer(instance, missing, unsure=instance in unsure))
+            peer = Peer(instance, missing, lost=unsure.get(instance, False), unsure=instance in unsure)
+            found[base_of(instance)].append(peer)
     return {name: tuple(sorted(peers, key=lambda peer: (peer.number, peer.node))) for name, peers in found.items()}
 
 

@@ -208,7 +208,7 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
             for prefix, (code, risk) in _WARNED_OF.items():
                 if why := _said_of(leaf, prefix, said):
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
-            if (why := _said_of(leaf, AILING, said)) and leaf.managed:  # in maintenance no monitor takes it back
+            if (why := _said_of(leaf, AILING, said)) and leaf.managed:  # else it is given no time
                 text = f"{leaf.id} on {node} does not serve: {why}; it is given time to come back in place"
                 found = Finding("resource-ailing", text, resource=leaf.id, node=node)
                 is_copy = leaf.role == "Unpromoted"
@@ -297,21 +297,23 @@ def _has_promoted(clone: ResourceStatus) -> bool:
 
 def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     down = down_in(resource)
-    is_unpromoted = resource.promotable and not _has_promoted(resource)
-    unprobed = insight.unprobed.intersection(leaf.id for leaf in primitives(resource))
-    if unprobed and (down or is_unpromoted) and unprobed.issuperset(leaf.id for leaf in down):
-        text = f"{resource.id} is being probed: whether it still runs is not known yet"
-        found = Finding("resource-down", f"{text} (`hamgr events` shows how far it is)", CRITICAL, resource=resource.id)
-        yield Lasting(found, until_then=Finding("resource-recovering", text, resource=resource.id))
+    if down and insight.unprobed.issuperset(leaf.id for leaf in down):
+        yield _being_probed(resource)
     elif down:
         yield _down(resource, down, doc, insight)
-    elif is_unpromoted:
+    elif resource.promotable and not _has_promoted(resource):
         yield _unpromoted(resource, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
             yield from _of_what_runs(leaf, insight)
     yield from _of_stranded(resource, insight, doc.bans)
     yield from _left_alone(resource, doc)
+
+
+def _being_probed(top: ResourceStatus) -> Lasting:
+    text = f"{top.id} is being probed: whether it still runs is not known yet"
+    found = Finding("resource-down", f"{text} (`hamgr events` shows how far it is)", CRITICAL, resource=top.id)
+    return Lasting(found, until_then=Finding("resource-recovering", text, resource=top.id))
 
 
 def _of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -477,6 +479,8 @@ def _unpromoted(top: ResourceStatus, insight: Insight) -> Finding | Lasting:
     for leaf in primitives(top):  # the scheduler knows nothing of that, and each new attempt is no progress
         if why := insight.refused.get(base_of(leaf.id)):
             return Finding("resource-unpromoted", f"nothing of {top.id} is promoted: {why}", CRITICAL, resource=top.id)
+    if any(leaf.id in insight.unprobed for leaf in primitives(top)):
+        return _being_probed(top)
     text = f"nothing of {top.id} is promoted: `hamgr simulate --live --why {top.id}` says why"
     found = Finding("resource-unpromoted", text, CRITICAL, resource=top.id)
     if insight.deciding or any(leaf.id in insight.under_way for leaf in primitives(top)):

@@ -189,7 +189,8 @@ class Reporter:
             host=self._observations.host,
         )
         moving = {a.resource for run in self._transitions.all for a in run.actions.values() if a.task in _BRINGS}
-        entries = (entry for state in (() if cib is None else cib.node_states) for entry in state.resources)
+        up = (state for state in (() if cib is None else cib.node_states) if state.in_ccm)
+        entries = (entry for state in up for entry in state.resources)
         insight = Insight(
             under_way=frozenset(moving),
             held_up={

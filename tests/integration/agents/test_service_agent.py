@@ -11,7 +11,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.service import ServiceAgent
 
-from hamgr.executor.agent import ALSO_STOPPED, ActionContext, ActionResult
+from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import ENDPOINT_SLICE, LABEL_READS, POD, SERVICE, labels_of
@@ -152,14 +152,21 @@ def test_the_service_for_reads_is_looked_at_after_its_start_as_well(world: Scrip
     wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.NOT_RUNNING)
 
 
-def test_an_instance_that_is_yet_to_be_probed_keeps_its_readers(world: ScriptedCluster, context: Context) -> None:
-    """After `hamgr refresh` their connections were reset."""
+@pytest.mark.parametrize(("unsure", "lost", "reader"), [(True, False, 1), (True, True, 0), (False, False, 0)])
+def test_an_instance_that_is_yet_to_be_probed_keeps_its_readers(
+    world: ScriptedCluster, context: Context, unsure: bool, lost: bool, reader: int
+) -> None:
+    """After `hamgr refresh` their connections were reset. Nor are any sent to the master for that moment."""
+    add_pod(world, "n1", "0")
     add_pod(world, "n2", "1", **{LABEL_READS: "yes"})
-    ctx = context("ip", "n1", role="unpromoted", manage="true", **PARAMS)
-    for unsure in (True, False):
-        peers = (Peer("db:1", 1, unsure=unsure),)
-        assert AGENT.perform("start", replace(ctx, peers_of=lambda _name, peers=peers: peers)).rc is Ocf.OK
-        assert (LABEL_READS in labels_of(world.kube.get(POD.path("db-1-n2", "default")))) is unsure
+    ctx = context("ip", "n1", role="unpromoted", manage="true", fallback="true", **PARAMS)
+    peers = (Peer("db:0", 0, "n1", "Promoted"), Peer("db:1", 1, lost=lost, unsure=unsure))
+    assert AGENT.perform("start", replace(ctx, peers_of=lambda _name: peers)).rc is Ocf.OK
+    pods = [world.kube.get(POD.path(name, "default")) for name in ("db-0-n1", "db-1-n2")]
+    assert [number for number, pod in enumerate(pods) if LABEL_READS in labels_of(pod)] == [reader]
+    probe = replace(ctx, interval_ms=0)
+    found = [AGENT.perform("monitor", replace(probe, meta=meta)).rc for meta in ({}, {RAN_HERE: "true"})]
+    assert found == [Ocf.NOT_RUNNING, Ocf.OK]
 
 
 def test_each_slice_keeps_its_family_and_follows_the_pod_also_without_ports(world: ScriptedCluster) -> None:

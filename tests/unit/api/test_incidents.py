@@ -78,17 +78,33 @@ def test_a_node_crashed():
     assert one.steps[3].text == "node n1 is lost: move database (n1 -> n3)"
 
 
-def test_what_is_ordered_right_after_an_outage_is_another_story():
-    """The time until its end counted as part of the outage."""
+def move(log, at_s, source, dest):
+    log.add(at_s, "order", f"anna ordered: move database {dest}")
+    log.decide(at_s + 0.01, "anna has ordered a move", "move", source, dest)
+    log.start(at_s + 0.5, "mariadb", "mariadb", source, task="stop")
+    for after_s, (name, agent) in zip((1, 2, 2.5), PARTS, strict=True):
+        log.start(at_s + after_s, name, agent, dest)
+    log.ended(at_s + 3)
+
+
+def test_what_is_ordered_right_after_a_disturbance_is_another_story():
+    """The time until its end counted as part of the outage before, or that was taken for its cause."""
     log = a_crash()
-    log.add(20, "order", "anna ordered: move database n2")
-    log.decide(20.01, "anna has ordered a move", "move", "n3", "n2")
-    log.start(20.5, "mariadb", "mariadb", "n3", task="stop")
-    for at_s, (name, agent) in zip((21, 22, 22.5), PARTS, strict=True):
-        log.start(at_s, name, agent, "n2")
-    log.ended(23)
-    crash, move = incidents(log.events, [fence(11.02)])
-    assert (crash.outages[0].took_s, move.ordered, move.outages[0].took_s) == (13.25, True, 2.1)
+    move(log, 20, "n3", "n2")
+    move(log, 30, "n2", "n3")
+    log.add(35, "node", "node n2 fell silent", "warning", "n2")
+    move(log, 40, "n3", "n1")
+    told = [(one.ordered, [each.took_s for each in one.outages]) for one in incidents(log.events, [fence(11.02)])]
+    assert told == [(False, [13.25]), (True, [2.1]), (True, [2.1]), (False, []), (True, [2.1])]
+
+
+def test_an_order_in_the_middle_of_a_recovery_is_not_the_cause_of_its_rest():
+    log = a_crash()
+    log.events.pop()
+    log.add(14, "order", "anna ordered: attribute rack")
+    log.add(40, "operation", "start of copy:1 on n2 failed", "error", "n2", "copy:1", task="start", rc=1)
+    log.ended(41)
+    assert [one.cause for one in incidents(log.events, [fence(11.02)])] == ["node n1 fell silent"]
 
 
 def test_where_the_time_went():

@@ -328,14 +328,16 @@ def test_a_standby_is_a_parked_pod_whose_disk_its_kubelet_has_reported() -> None
     assert parking.standby_of("db") == ""
 
 
-def test_so_is_one_that_has_got_the_disk_while_nobody_led(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_standby_may_have_got_the_disk_while_nobody_led(monkeypatch: pytest.MonkeyPatch) -> None:
     """The disk was started where it had been, which failed, and kept it off that node for ten minutes."""
     started, pods = _pod("n2", parked=True) | {"status": {"phase": "Running"}}, Pods()
     monkeypatch.setattr(pods, "list", lambda *_args, **_options: [started])
     parking = parking_of(at_rest(), pods)
-    assert parking.standby_of("db") == "n2"
-    started["metadata"]["annotations"] = {}  # a start has taken it over
-    assert parking.standby_of("db") == ""
+    assert parking.running_standby_of("db") == "n2"
+    started["spec"]["nodeName"] = "n1"  # a probe has found it, which leaves the annotation
+    assert parking.running_standby_of("db") == ""
+    started["spec"]["nodeName"], started["metadata"]["annotations"] = "n2", {}  # a start has taken it over
+    assert parking.running_standby_of("db") == ""
 
 
 def test_parked_pods_elsewhere_make_way_once_for_each_transition_that_starts_theirs() -> None:

@@ -21,7 +21,7 @@ def settled(standby: str = "") -> tuple[World, str]:
 
 
 def preference(world: World) -> StandbyPreference:
-    return StandbyPreference(world.cluster, world.cluster_state, world.parts.answers, world.standby_of)
+    return StandbyPreference(world.cluster, world.cluster_state, world.parts.answers, world)
 
 
 def marked(world: World) -> list[str]:

@@ -1,0 +1,90 @@
+"""What an ordinary day leaves on record: a drain, a refresh, a time without a leader."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+from fixtures.leader_world import published_by, reporter_of
+from fixtures.stepped_world import GROUP, Stepped, at_rest
+
+from hamgr.api.status import Finding
+from hamgr.cib import history
+from hamgr.executor.agent import RAN_HERE
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import AILING
+from hamgr.fencer.reasons import reason
+
+PREFERS_N1 = GROUP + "constraints:\n  - location: {resource: a, node: n1, score: 1000}\n"
+
+
+def findings(world: Stepped) -> tuple[Finding, ...]:
+    return published_by(reporter_of(world, SimpleNamespace(token=SimpleNamespace(revision=7), node="n1"))).findings
+
+
+@pytest.mark.parametrize(
+    ("cordoned", "failures", "left"),
+    [
+        (True, [Ocf.NOT_RUNNING], 0),
+        (False, [Ocf.NOT_RUNNING], 1),
+        (True, [Ocf.ERR_GENERIC], 1),
+        (True, [Ocf.ERR_GENERIC, Ocf.NOT_RUNNING], 2),
+    ],
+)
+def test_a_pod_that_was_taken_off_a_cordoned_node_leaves_no_failure(
+    cordoned: bool, failures: list[Ocf], left: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world = at_rest(PREFERS_N1)
+    for rc in failures[:-1]:
+        world.fail("db", rc)
+        world.rest()
+    nodes = {name: {"spec": {"unschedulable": cordoned and name == "n1"}} for name in ("n1", "n2", "n3")}
+    monkeypatch.setattr(world.parts.observations, "node_object", nodes.get)
+    world.fail("db", failures[-1])
+    world.rest()
+    assert (world.where("db") == ["n1"]) is not cordoned
+    assert history.fail_counts(world.cluster_state.state("n1")).get("db", 0) == left
+    assert any("failed" in finding.text for finding in findings(world)) is bool(left)
+
+
+@pytest.mark.parametrize("first", ["db", "disk"])
+def test_a_standby_that_runs_already_is_taken_over_whatever_is_preferred_or_fails_first(first: str) -> None:
+    world = at_rest(PREFERS_N1)
+    world.cluster_state.flush()
+    world.truth.clear()
+    world.running_standby_of = lambda resource: "n3" if resource == "db" and "start db" not in world.done else ""
+    world.lead()
+    world.advance(0.05)
+    world.end(*world.ops("monitor", first))
+    world.after("start disk")
+    assert world.where("disk") == ["n3"]
+
+
+def test_a_probe_is_told_where_the_resource_ran() -> None:
+    world = at_rest(PREFERS_N1)
+    world.order("cleanup", everything=True)
+    world.advance()
+    told = {op.node: RAN_HERE in op.meta for op in world.ops("monitor", "disk")}
+    assert told == {"n1": True, "n2": False, "n3": False}
+
+
+def test_nothing_is_being_probed_on_a_lost_node() -> None:
+    """It kept its readers, and the status said so in place of all else."""
+    world = at_rest()
+    world.order("target-role", resource="a", role="Unpromoted")
+    world.rest()
+    (node,) = world.where("db:1")
+    world.order("cleanup", resource="a", node=node, everything=True)
+    world.held[node] = reason("fence-loop", node=node, count=3, interval=3600.0, retry_in=3000.0)
+    world.lose(node)
+    world.advance()
+    assert [(peer.unsure, peer.lost) for peer in world.parts.peers.of("db")] == [(False, False), (True, True)]
+    assert not [finding.text for finding in findings(world) if "being probed" in finding.text]
+
+
+def test_nothing_is_ailing_for_ever_since_its_monitor_was_disabled() -> None:
+    world = at_rest(PREFERS_N1)
+    world.cluster_state.update("n1", lambda state: history.set_attributes(state, {f"{AILING}db": "it hangs"}))
+    world.change("5s}}", "5s}, operations: {monitor: {interval: 1s, enabled: false}}}")
+    world.rest()
+    assert f"{AILING}db" not in world.cluster_state.state("n1").attributes
