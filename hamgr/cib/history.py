@@ -125,10 +125,18 @@ def record_result(state: NodeState, result: Result, start_failure_is_fatal: bool
     if result.failed and result.operation not in ("migrate_to", "migrate_from", "notify"):
         failure = replace(record, id=f"{result.resource}_last_failure_0")
         entries = [failure] if result.interval_ms else [record, failure]
+        if result.interval_ms and _is_redefined(state, result.resource, record):  # or it would be begun anew for ever
+            state = forget_operation(state, result.resource, result.operation, result.interval_ms)
     state = _with_entries(state, result.resource, result.agent, entries)
     if result.failed and result.status != PENDING and not result.is_probe:
         state = _count_failure(state, result, start_failure_is_fatal)
     return state
+
+
+def _is_redefined(state: NodeState, resource: str, record: OpRecord) -> bool:
+    """Whether an operation is on record by another definition."""
+    ops = (op for entry in state.resources if entry.id == resource for op in entry.ops)
+    return bool(record.op_digest) and any(op.id == record.id and op.op_digest != record.op_digest for op in ops)
 
 
 def _renewal(resource: str) -> str:

@@ -43,15 +43,15 @@ class Step:
 class Master:
     """What the promoted server says. ``waits_s``: for how long the oldest commit has waited for an acknowledgement.
     ``copied``: a copy of its data cannot end before the commits that are under way. ``foreign``: a replica that is not
-    of the set acknowledges, and a commit waits for whoever is first. ``connected``: of which instances it has a
-    connection."""
+    of the set acknowledges, and a commit waits for whoever is first. ``dead``: of which instances it has a
+    connection over which nothing has come for a while."""
 
     semi_sync: bool
     has: Position = field(default_factory=Position)
     waits_s: float = 0.0
     copied: bool = False
     foreign: bool = False
-    connected: frozenset[int] = frozenset()
+    dead: frozenset[int] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +59,7 @@ class Replica:
     """An instance beside the master. ``trouble``: why it receives nothing, or cannot be asked; empty: it receives.
 
     gone: it is proved to run nowhere, so that it acknowledges nothing. armed: its receiving thread acknowledges.
+    heard: as `Replication.heard`; empty: it does not answer; None: it does, and that tells nothing of its connection.
     """
 
     name: str
@@ -68,6 +69,7 @@ class Replica:
     gone: bool = False
     since_s: float = 0.0  # how long the trouble has lasted; infinite where patience is of no use
     behind_s: float = 0.0  # with applying what it has received
+    heard: str | None = ""
 
     def receives(self) -> bool:
         return not self.trouble and not self.gone
@@ -96,10 +98,10 @@ def next_step(
             return Step(Do.DEGRADE, reason=why_alone(away))
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):
         return Step(Do.VOUCH, min(whole))
-    elif master.waits_s >= patience_s and (lost := [n for n in master.connected if not replicas[n].receives()]):
-        return Step(Do.DROP, min(lost))
     elif master.waits_s and master.copied and not acknowledging:
         return Step(Do.YIELD, reason="no replica was there while a copy of the data was made")
+    if master.semi_sync and master.dead:
+        return Step(Do.DROP, min(master.dead))
     if not degrade and not master.semi_sync:
         return Step(Do.WAIT)
     near = [n for n in acknowledging if replicas[n].has.lacks(master.has) <= NEAR]

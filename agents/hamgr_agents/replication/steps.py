@@ -91,6 +91,7 @@ def follow(session: Session, source: Source) -> None:
     session.run("SET GLOBAL read_only = 1")
     if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
+        end_stuck_readers(session)
         _count_as_applied(session)
     apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
@@ -331,8 +332,10 @@ def end_lost_connection(session: Session, replica: tuple[int, str], account: str
     """
     found = session.rows("SELECT id, host, user FROM information_schema.processlist WHERE command = 'Binlog Dump'")
     ours = {int(number): str(host).rpartition(":")[0] for number, host, user in found if user == account}
+    newest = int(session.one("SELECT MAX(id) FROM information_schema.processlist"))
+    since = "SELECT id FROM information_schema.processlist WHERE id > %s AND user = %s"
     for suspects in ([n for n, host in ours.items() if host not in others], list(ours), [int(row[0]) for row in found]):
-        if replica not in replica_hosts(session):
+        if replica not in replica_hosts(session) or session.rows(since, newest, account):  # it lives, and is back
             return
         _kill(session, suspects)
         until = time.monotonic() + _SLICE_S

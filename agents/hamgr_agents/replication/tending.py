@@ -28,8 +28,16 @@ from hamgr_agents.replication.steps import (
     stop_receiving,
     unacknowledged,
 )
-from hamgr_agents.replication.view import Replication, Seen, has_foreign_replica, look, replica_hosts, replication
-from hamgr_agents.sql import Admit, Login, Session, said, writing
+from hamgr_agents.replication.view import (
+    HEARTBEAT_S,
+    Replication,
+    Seen,
+    has_foreign_replica,
+    look,
+    replica_hosts,
+    replication,
+)
+from hamgr_agents.sql import Admit, Login, Session, is_silence, said, writing
 
 TURN_S = 1.0  # for which another action on the same server is waited for
 _STEPS = 4  # of one turn
@@ -48,6 +56,8 @@ _TURNS_S = 30.0
 turns, each of which lasts up to 10 s."""
 _REACHED_S = 60.0
 """How often it goes on record how far a set has come."""
+_SILENT_S = 1.5
+"""Six heartbeats. After slave_net_timeout the replica would connect anew by itself."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -70,6 +80,13 @@ class Since:
             if found:
                 self._lately[what] = found, now + within_s
             return self._lately.get(what, ("", now))[0]
+
+    def unchanged(self, what: str, value: str) -> float:
+        """Seconds since it was first seen to have this value."""
+        if self.lately(what, "", UNWATCHED_S) != value:
+            self(what, False)
+        self.lately(what, value, UNWATCHED_S)
+        return self(what, True)
 
     def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
         """Seconds since it began; 0 when it is not so, or only just. pause_s: what is so again within that time was so
@@ -134,8 +151,9 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             seen, hosts = look(session), replica_hosts(session)
             foreign = _foreign(group, record, session, hosts, since)
         replicas, copied = _replicas(group, record, since), _holds_up_a_copy(group, seen)
-        connected = frozenset(number for number in replicas if _as_replica(number) in hosts)
-        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), connected)
+        connected = (number for number in replicas if _as_replica(number) in hosts)
+        dead = {number: at for number in connected if (at := _silent_at(group, number, replicas[number], since))}
+        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), frozenset(dead))
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
@@ -146,8 +164,24 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
                 _take(group, session, step, replicas)
         except (NotYet, Away) as error:
             return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
+        if step.do is Do.DROP and step.number is not None:
+            since.lately(f"{group.names[step.number]} was dropped", dead[step.number], UNWATCHED_S)
     why = group.record().alone
     return State(why, alone=bool(why), foreign=foreign)
+
+
+def _silent_at(group: Group, number: int, replica: Replica, since: Since) -> str:
+    """Where the connection of a replica has fallen silent; empty: it has not, or was ended there before. It may live
+    after all, with an event that takes long, and an acknowledgement may be lost with it."""
+    name = group.names[number]
+    away_s = since(f"{name} is away", replica.heard == "")
+    last = since.lately(f"{name} has heard", replica.heard or "", UNWATCHED_S)
+    if replica.heard:
+        at, is_dead = last, since.unchanged(f"{name} hears nothing", last) >= _SILENT_S
+    else:
+        at = f"away after {last}"
+        is_dead = replica.gone or number in group.lost or away_s >= group.terms.patience_s
+    return at if is_dead and at != since.lately(f"{name} was dropped", "", UNWATCHED_S) else ""
 
 
 def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[int, Replica], since: Since) -> None:
@@ -234,7 +268,11 @@ def _replicas(group: Group, record: SetRecord, since: Since) -> dict[int, Replic
     made = {number: Replica(name, gone=True) for number, name in group.names.items() if number in group.gone}
     for number, each in found.items():
         name = group.names[number]
-        replica = each if isinstance(each, Replica) else Replica(name, trouble=f"does not answer ({said(each)})")
+        if isinstance(each, Replica):
+            replica = each
+        else:
+            is_away = isinstance(each, Away) or is_silence(each)
+            replica = Replica(name, trouble=f"does not answer ({said(each)})", heard="" if is_away else None)
         since_s = since(f"{name} in trouble", bool(replica.trouble))
         made[number] = replace(replica, since_s=inf if isinstance(each, NoPod) else since_s)
     return made
@@ -245,13 +283,14 @@ def _replica(group: Group, number: int) -> Replica:
     at, now = group.locate(group.me), seen.replication
     if now is None or (now.master, now.port) != (at.host, at.port):
         trouble = "does not follow the master yet"
-    elif now.io != "Yes" or not now.sql:
-        trouble = (
-            f"does not replicate: {now.trouble or ('it is stopped' if now.io in ('Yes', 'No') else 'it connects')}"
-        )
+    elif now.io not in ("Yes", "No"):
+        trouble = f"does not replicate: {now.trouble or 'it connects'}"
+    elif now.io == "No" or not now.sql:
+        trouble = f"does not replicate: {now.trouble or 'it is stopped'}"
     else:
         trouble = ""
-    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=seen.behind_s())
+    heard = now.heard if now is not None and now.heartbeat_s == HEARTBEAT_S else None
+    return Replica(group.names[number], seen.has(), trouble, seen.acknowledges, behind_s=seen.behind_s(), heard=heard)
 
 
 def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replica]) -> None:

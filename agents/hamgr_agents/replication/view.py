@@ -35,6 +35,8 @@ class Replication:
     by_gtid: bool  # else a rescue has begun: it applies a relay log, and `received` says nothing of that
     filters: tuple[str, ...] = ()  # the variables by which it leaves something out of what it has acknowledged
     account: str = ""  # by which it logs in at the master
+    heard: str = ""  # changes with each event or heartbeat that comes
+    heartbeat_s: float = HEARTBEAT_S  # another one after somebody's CHANGE MASTER
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,8 +133,8 @@ def look(session: Session) -> Seen:
 
 def replication(session: Session) -> Replication | None:
     """How this server follows another one; None: it follows nobody."""
-    rows = session.named("SHOW SLAVE STATUS")
-    return _replication(rows[0]) if rows else None
+    rows = session.named("SHOW ALL SLAVES STATUS")  # only this has the heartbeats
+    return next((_replication(row) for row in rows if not row["Connection_name"]), None)
 
 
 def replica_hosts(session: Session) -> list[tuple[int, str]]:
@@ -160,11 +162,9 @@ def still_receives(session: Session, master: str, port: int, within_s: float = 2
     """Whether a transaction or a heartbeat comes from that master from now on. That the receiving thread runs says
     nothing: it does so until slave_net_timeout is over."""
 
-    def progress() -> object:
-        for row in session.named("SHOW ALL SLAVES STATUS"):
-            if (row["Master_Host"], int(row["Master_Port"]), row["Slave_IO_Running"]) == (master, port, "Yes"):
-                return row["Master_Log_File"], row["Read_Master_Log_Pos"], row["Slave_received_heartbeats"]
-        return None
+    def progress() -> str | None:
+        now = replication(session)
+        return now.heard if now is not None and (now.master, now.port, now.io) == (master, port, "Yes") else None
 
     now = first = progress()
     until = time.monotonic() + within_s
@@ -191,6 +191,8 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         by_gtid=row["Using_Gtid"] != "No",
         filters=tuple(name.lower() for name, value in row.items() if _FILTER.fullmatch(name) and value),
         account=str(row["Master_User"]),
+        heartbeat_s=float(row["Slave_heartbeat_period"]),
+        heard=f"{row['Master_Log_File']}:{row['Read_Master_Log_Pos']}+{row['Slave_received_heartbeats']}",
     )
 
 

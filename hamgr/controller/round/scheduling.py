@@ -180,9 +180,11 @@ class Scheduling:
         """A changed definition reaches the instances of a replicated set one after the other, and its role moves
         when it can."""
         configured, peers_of, refused = self._cluster.configured, self._parts.peers.of, self._refusals.pending
-        kept = self._refusals.kept_their_role
-        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, kept)
-        chosen, stays = self._staying(told, chosen)
+        ordered = {order.resource for order in self._cluster_state.overrides.orders if order.name == "switchover"}
+        resting = self._refusals.resting - ordered
+        self._refusals.want(base_of(action.resource) for action in transition.actions if action.task == "demote")
+        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, resting)
+        told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
         chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule)
@@ -194,13 +196,14 @@ class Scheduling:
             log.info("restarts_wait", why=why)
         return chosen
 
-    def _staying(self, cib: Cib, transition: Transition) -> tuple[Transition, tuple[str, ...]]:
+    def _staying(
+        self, cib: Cib, transition: Transition, resting: Collection[str]
+    ) -> tuple[Cib, Transition, tuple[str, ...]]:
         """Switchovers wait that would be refused; not one that has begun, nor one whose loss somebody has accepted."""
         unique, orders = self._cluster.configured.unique, self._cluster_state.overrides.orders
         demoted = {base_of(action.resource) for action in transition.actions if action.task == "demote"}
         demoted -= {base_of(action.resource) for action in self._transitions.left_operations if action.task == "demote"}
         demoted -= {order.resource for order in orders if order.name == "accept_loss"}
-        resting = self._refusals.resting - {order.resource for order in orders if order.name == "switchover"}
         sets = {name: self._parts.peers.of(name) for name in sorted(demoted) if unique.get(name)}
         return staying(cib, transition, sets, self._schedule, resting)
 

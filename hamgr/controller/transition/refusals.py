@@ -33,6 +33,7 @@ class Refusals:
         self._alone: set[str] = set()  # promoted instances that have said so last
         self._due: float | None = None
         self._rests: dict[str, tuple[float, float]] = {}  # primitive: until when, and for how long
+        self._kept: set[str] = set()
 
     def note(self, instance: str, task: str, why: str) -> bool:
         """Something was refused; False: for the same reason as last time."""
@@ -62,6 +63,7 @@ class Refusals:
         False: it rests already, so that did not keep the demotion back.
         """
         name, now = base_of(instance), self._clock()
+        self._kept.add(name)
         until, last_s = self._rests.get(name, (float("-inf"), 0.0))
         if now < until:
             return False
@@ -76,8 +78,12 @@ class Refusals:
 
     @property
     def kept_their_role(self) -> frozenset[str]:
-        """Those of `resting`, and those whose rest is over, until something of them is promoted or demoted."""
-        return frozenset(self._rests)
+        """Those whose demotion was refused, and has been wanted ever since."""
+        return frozenset(self._kept)
+
+    def want(self, demoted: Iterable[str]) -> None:
+        """Of which primitives the scheduler would have an instance demoted now, if nothing were kept back."""
+        self._kept.intersection_update(demoted)
 
     def look_again(self) -> None:
         """Something else has to wait for a moment: ask the scheduler again after the pause."""
@@ -87,6 +93,7 @@ class Refusals:
         """An instance of a clone was promoted or demoted, or that has failed: what was refused before is history."""
         self._told = {key: why for key, why in self._told.items() if base_of(key[0]) != base_of(resource)}
         self._rests.pop(base_of(resource), None)
+        self._kept.discard(base_of(resource))
 
     def settle(self, transition: Transition) -> None:
         """Forget what was refused of clones of which nothing is to be promoted, demoted or started any more.

@@ -59,7 +59,9 @@ def turn(
     promoted = next((peer for peer in running if peer.role == PROMOTED), None)
     restarting = set(restarting).difference(ended, (peer.number for peer in known if peer.role == STOPPED))
     if any(peer.number in ended for peer in running):
-        return Turn(frozenset(peer.number for peer in running if peer.number in restarting and _is_relied_on(peer)))
+        may_succeed = promoted is not None and promoted.number in ended  # then also one that lags is needed
+        needed = (peer for peer in running if _is_relied_on(peer) or (may_succeed and peer.score > 0))
+        return Turn(frozenset(peer.number for peer in needed if peer.number in restarting))
     if promoted is None and promotes:
         able = frozenset(peer.number for peer in running if peer.score > 0) & frozenset(restarting)
         # Who was demoted to be restarted is still the best one by its score, and would only have to be demoted again.
@@ -98,23 +100,24 @@ def in_turn(
     peers_of: Callable[[str], Iterable[Peer]],
     schedule: Callable[[Cib], Transition],
     refused: Collection[str] = (),
-    kept_their_role: Collection[str] = (),
+    resting: Collection[str] = (),
 ) -> tuple[Cib, Transition, tuple[str, ...]]:
     """What the scheduler is told, its transition with at most one restart of each set, and why others wait.
 
     schedule: asks the scheduler again. refused: of which sets an instance has refused to change its role.
-    kept_their_role: of which the master has refused to leave lately; it may never, without another one's restart.
+    resting: of which the master has just refused to leave, and stays for now; it may need another one's restart.
     """
     by_clone: dict[str, set[int]] = defaultdict(set)
     ended: dict[str, set[int]] = defaultdict(set)
-    staying = {configured.clones.get(name) for name in kept_their_role}
+    masters = ((name, peer) for name in resting for peer in peers_of(name) if peer.role == PROMOTED and not peer.lost)
+    staying = {(configured.clones.get(name), peer.number) for name, peer in masters}
     for line in transition.summary:
         name, number = base_of(line.resource), number_of(line.resource)
         if number is None or not configured.unique.get(name):
             continue
         if line.action == "restart":
             by_clone[configured.clones[name]].add(number)  # by any member: what stands on a disk restarts with it
-        goes = line.action in ("move", "stop") and configured.clones[name] not in staying
+        goes = line.action in ("move", "stop") and (configured.clones[name], number) not in staying
         if (goes or line.action == "recover") and not line.blocked:
             ended[configured.clones[name]].add(number)
     restarting = {_telling(configured, clone, peers_of): numbers for clone, numbers in by_clone.items()}

@@ -23,8 +23,8 @@ def staying(
     sets: Mapping[str, Sequence[Peer]],
     schedule: Callable[[Cib], Transition],
     resting: Collection[str] = (),
-) -> tuple[Transition, tuple[str, ...]]:
-    """The transition without the switchovers that have to wait, and why they do.
+) -> tuple[Cib, Transition, tuple[str, ...]]:
+    """What the scheduler is told, its transition without the switchovers that have to wait, and why they do.
 
     sets: the instances of those to look at, by their primitive. schedule: asks the scheduler again. resting: of which
     of them the master has refused its demotion a short while ago.
@@ -57,7 +57,7 @@ def staying(
                 cib, transition = held, again
                 told += [why] if stays else []
                 break
-    return transition, tuple(told)
+    return cib, transition, tuple(told)
 
 
 def none_beside_a_blocked_one(

@@ -6,12 +6,16 @@ Each story is played once for each of its steps, and interrupted there.
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Callable, Iterator
 
 import pytest
 from fixtures.stepped_world import GROUP, SET, Stepped, at_rest
 
 from hamgr.executor.ocf import Ocf
+
+MONITORS = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: block}, {interval: 2s}]}"
+BLOCKS = SET.replace("max_lag: 5s}}", f"max_lag: 5s}}, {MONITORS}}}")
 
 
 def played(text: str, story: Callable[[Stepped], object], how: str) -> Iterator[Stepped]:
@@ -162,11 +166,60 @@ def test_no_failure_waits_for_the_probe_of_a_disk_that_nothing_uses() -> None:
 
 
 def test_nobody_is_promoted_beside_a_blocked_master_whose_node_is_in_standby() -> None:
-    monitors = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: block}, {interval: 2s}]}"
-    world = at_rest(SET.replace("max_lag: 5s}}", f"max_lag: 5s}}, {monitors}}}"))
+    world = at_rest(BLOCKS)
     world.fail("db:0", Ocf.FAILED_PROMOTED)
     world.rest()
     world.order("standby", node=world.where("db:0")[0], on=True)
     world.rest()
     assert not world.violations
     assert world.transitions.waiting_restarts[0].startswith("db:0 has failed and stays promoted")
+
+
+@pytest.mark.parametrize(("count", "leaves"), [(2, "db:0"), (2, "db:1"), (3, "db:1")])
+def test_instances_have_their_turns_long_after_a_refused_switchover(count: int, leaves: str) -> None:
+    world = at_rest(SET.replace("clone-max: 2", f"clone-max: {count}"))
+    world.refuses = "demote"
+    world.order("switchover", resource="a")
+    world.rest()
+    world.time += 1000
+    world.rest()
+    world.done.clear()
+    world.change("set/m", "set/new")
+    world.order("standby", node=world.where(leaves)[0], on=True)
+    for _ in world.steps():
+        assert sum(name.startswith("db") for name, _ in world.truth) >= count - 1, world.done
+    assert "promote db:0" not in world.done[: world.done.index("stop db:0")]
+
+
+def test_a_replica_that_lags_is_not_restarted_together_with_a_failed_master() -> None:
+    world = at_rest()
+    world.order("restart", resource="a")
+    world.say("db:1", reads="it is 6 s behind", state="6 s behind")
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.after("start db:0")
+    assert "stop db:1" not in world.done
+
+
+def test_a_blocked_set_leaves_the_master_of_another_one_alone() -> None:
+    names = {"a": "b", "member": "other", "disk": "store", "db": "sql", "svc": "ip", "rw": "w", "old": "o", "m": "n"}
+    other = re.sub(r"\w+", lambda word: names.get(word[0], word[0]), SET.partition("resources:\n")[2])
+    world = at_rest(BLOCKS.replace("constraints:\n", other))
+    world.say("sql:0", master="1000")
+    world.say("sql:1", master="100", state="catching up")
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.rest()
+    world.order("ban", resource="a", node=world.where("db:0")[0])
+    world.rest()
+    world.done.clear()
+    world.order("ban", resource="b", node=world.where("sql:0")[0], role="Promoted")
+    world.rest()
+    assert world.done == []
+
+
+def test_a_restart_of_a_blocked_master_comes_to_rest() -> None:
+    world = at_rest(BLOCKS)
+    world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.rest()
+    world.order("restart", resource="a")
+    world.rest()
+    assert "stop db:0" not in world.done
