@@ -10,7 +10,7 @@ from math import inf
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
-from hamgr_agents.replication.gtid import Writers, highest
+from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.recovery import how_to_choose
 from hamgr_agents.replication.settings import report_host, server_id
@@ -82,11 +82,11 @@ class Since:
             return self._lately.get(what, ("", now))[0]
 
     def unchanged(self, what: str, value: str) -> float:
-        """Seconds since it was first seen to have this value."""
+        """Seconds since it was first seen to have this value; 0 without one."""
         if self.lately(what, "", UNWATCHED_S) != value:
             self(what, False)
         self.lately(what, value, UNWATCHED_S)
-        return self(what, True)
+        return self(what, bool(value))
 
     def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
         """Seconds since it began; 0 when it is not so, or only just. pause_s: what is so again within that time was so
@@ -151,9 +151,9 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             seen, hosts = look(session), replica_hosts(session)
             foreign = _foreign(group, record, session, hosts, since)
         replicas, copied = _replicas(group, record, since), _holds_up_a_copy(group, seen)
-        connected = (number for number in replicas if _as_replica(number) in hosts)
-        dead = {number: at for number in connected if (at := _silent_at(group, number, replicas[number], since))}
-        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), frozenset(dead))
+        silent = {number: _silent_at(group, number, each, seen.written, since) for number, each in replicas.items()}
+        dead = frozenset(number for number, at in silent.items() if at and _as_replica(number) in hosts)
+        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), dead)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
@@ -165,23 +165,27 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         except (NotYet, Away) as error:
             return State(f"{_name(group, step.number)}: {error}", alone=alone, foreign=foreign)
         if step.do is Do.DROP and step.number is not None:
-            since.lately(f"{group.names[step.number]} was dropped", dead[step.number], UNWATCHED_S)
+            since.lately(f"{group.names[step.number]} was dropped", silent[step.number], UNWATCHED_S)
     why = group.record().alone
     return State(why, alone=bool(why), foreign=foreign)
 
 
-def _silent_at(group: Group, number: int, replica: Replica, since: Since) -> str:
+def _silent_at(group: Group, number: int, replica: Replica, written: Position, since: Since) -> str:
     """Where the connection of a replica has fallen silent; empty: it has not, or was ended there before. It may live
-    after all, with an event that takes long, and an acknowledgement may be lost with it."""
+    after all, with an event that takes long, and an acknowledgement may be lost with it. written: by the master."""
     name = group.names[number]
-    away_s = since(f"{name} is away", replica.heard == "")
     last = since.lately(f"{name} has heard", replica.heard or "", UNWATCHED_S)
-    if replica.heard:
-        at, is_dead = last, since.unchanged(f"{name} hears nothing", last) >= _SILENT_S
-    else:
-        at = f"away after {last}"
-        is_dead = replica.gone or number in group.lost or away_s >= group.terms.patience_s
-    return at if is_dead and at != since.lately(f"{name} was dropped", "", UNWATCHED_S) else ""
+    stands_s = since.unchanged(f"{name} does not answer", "" if replica.heard != "" else str(written))
+    if replica.heard:  # a transaction is sent again from its beginning
+        at = last if replica.has.covers(written) else f"after {replica.has}"
+        is_dead = since.unchanged(f"{name} hears nothing", last) >= _SILENT_S
+    else:  # while the master gets on, it may be this one that acknowledges
+        at, is_dead = f"away after {last}", replica.gone or stands_s >= group.terms.patience_s
+    dropped = f"{name} was dropped"
+    if at == since.lately(dropped, "", UNWATCHED_S):
+        since.lately(dropped, at, UNWATCHED_S)
+        return ""
+    return at if is_dead else ""
 
 
 def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[int, Replica], since: Since) -> None:

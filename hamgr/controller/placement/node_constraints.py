@@ -235,11 +235,11 @@ def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
 
 
 def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
-    """Whether a resource stays on a node in spite of a rule. A disk that is ahead of its pod does not keep it with a
-    kubelet that will not start that pod."""
+    """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it where that pod
+    should not be started, or cannot."""
     if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
         return False
-    if rule.code != NO_KUBELET:
+    if rule.code not in (*_KEPT_OFF, NO_KUBELET):
         return True
     pods = {leaf.id for leaf in leaves if _pod_sources(leaf)}
     entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]

@@ -59,7 +59,7 @@ def turn(
     promoted = next((peer for peer in running if peer.role == PROMOTED), None)
     restarting = set(restarting).difference(ended, (peer.number for peer in known if peer.role == STOPPED))
     if any(peer.number in ended for peer in running):
-        may_succeed = promoted is not None and promoted.number in ended  # then also one that lags is needed
+        may_succeed = promoted is None or promoted.number in ended  # then also one that lags is needed
         needed = (peer for peer in running if _is_relied_on(peer) or (may_succeed and peer.score > 0))
         return Turn(frozenset(peer.number for peer in needed if peer.number in restarting))
     if promoted is None and promotes:

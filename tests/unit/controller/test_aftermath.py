@@ -47,6 +47,19 @@ def test_a_pod_that_was_taken_off_a_cordoned_node_leaves_no_failure(
     assert any("failed" in finding.text for finding in findings(world)) is bool(left)
 
 
+def test_a_master_that_is_evicted_before_its_switchover_leaves_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its disk, which is stopped after the promotion, kept it there."""
+    world = at_rest()
+    (node,) = world.where("db:0")
+    monkeypatch.setattr(world.parts.observations, "node_object", lambda name: {"spec": {"unschedulable": name == node}})
+    world.fail("db:0", Ocf.NOT_RUNNING)
+    world.fail("svc", Ocf.NOT_RUNNING)
+    world.rest()
+    assert len(world.where("db:0")) == 1
+    assert node not in world.where("db:0")
+    assert not history.fail_counts(world.cluster_state.state(node))
+
+
 @pytest.mark.parametrize("first", ["db", "disk"])
 def test_a_standby_that_runs_already_is_taken_over_whatever_is_preferred_or_fails_first(first: str) -> None:
     world = at_rest(PREFERS_N1)

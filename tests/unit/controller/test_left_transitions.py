@@ -196,6 +196,8 @@ def test_a_replica_that_lags_is_not_restarted_together_with_a_failed_master() ->
     world.order("restart", resource="a")
     world.say("db:1", reads="it is 6 s behind", state="6 s behind")
     world.fail("db:0", Ocf.FAILED_PROMOTED)
+    world.after("demote db:0")
+    world.leave("event")
     world.after("start db:0")
     assert "stop db:1" not in world.done
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import signal
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import pytest
@@ -13,6 +15,7 @@ from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.steps import end_lost_connection
 from hamgr_agents.replication.view import replica_hosts
+from hamgr_agents.sql import Session
 
 pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
@@ -95,6 +98,35 @@ def test_no_connection_is_ended_over_which_something_comes(databases: Databases)
         count = len(writer.acknowledged)
         wait_until(lambda: made.tend(0) and len(writer.acknowledged) > count + 20)
     assert master.sql(READERS) == before
+
+
+def test_nor_that_of_a_replica_which_acknowledges_and_only_hamgr_cannot_reach(databases: Databases) -> None:
+    made = started(databases, 2)
+    made.terms = replace(made.terms, degrade=False)
+    master, plain = made.databases[0], made.locate
+    before = master.sql(READERS)
+    made.locate = lambda number: replace(plain(number), port=1) if number == 1 else plain(number)
+    for number in range(4):
+        write(master, range(number, number + 1))
+        made.tend(0)
+        time.sleep(made.terms.patience_s)
+    assert master.sql(READERS) == before
+
+
+@pytest.mark.long
+def test_a_transaction_of_events_that_take_long_gets_through(databases: Databases) -> None:
+    made = ReplicatedSet(databases(2))
+    made.terms = replace(made.terms, degrade=False)
+    master, plain = made.databases[0], made.locate
+    with Firewall(master.port, b"hamgr_replica", bytes_a_second=2e6) as firewall, ThreadPoolExecutor() as pool:
+        made.locate = lambda number: replace(plain(number), port=firewall.port) if number == 0 else plain(number)
+        made.promote(0)
+        made.settle()
+        master.sql("CREATE TABLE app.b (x LONGBLOB)")
+        with Session(master.login(bound_s=40)) as session:
+            done = pool.submit(session.rows, "INSERT INTO app.b VALUES (REPEAT('x', 6e6)), (REPEAT('y', 6e6))")
+            wait_until(lambda: made.tend(0) and done.done())
+            done.result()
 
 
 def test_one_that_is_back_at_once_costs_no_other_reader_its_connection(databases: Databases) -> None:
