@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import base64
 import re
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -45,6 +46,7 @@ PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_P
 _DEFAULT_PORT = 3306
 _ASK_S = 2.0
 _SHORTEST_S = 0.1
+_AGAIN_S = 0.02
 _TURN_S = 1.0  # for which another action on the same server is waited for
 _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 
@@ -107,6 +109,7 @@ _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_p
 _FOR_US_ALONE = "SET SESSION sql_log_bin = 0"
 _NO_LONG_LOCKS = "SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1"
 _WRITE = "REPLACE INTO hamgr.probe VALUES (1, CURRENT_TIMESTAMP(3))"
+_WRITES_MS = f"(SELECT MAX(time_ms) FROM information_schema.processlist WHERE info = '{_WRITE}')"
 _PREPARE = (
     "CREATE DATABASE IF NOT EXISTS hamgr",
     "CREATE TABLE IF NOT EXISTS hamgr.probe (id INT PRIMARY KEY, at TIMESTAMP(3) NOT NULL) ENGINE=InnoDB",
@@ -183,11 +186,21 @@ class MariaDbAgent(PodAgent):
         return min(grace_of(pod), _IN_VAIN_S) if in_vain else grace_of(pod)
 
     def _is_stuck(self, ctx: ActionContext, pod: Obj) -> bool:
+        """The row of a monitor that was ended for this stop is waited for: once the server shuts down, nothing tells a
+        disk that hangs from much to save."""
         import pymysql
 
+        waits = f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED}), {_WRITES_MS}"
         try:
             with Session(self._some_login(ctx, pod)[0]) as session:
-                return bool(session.one(f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED})"))
+                while True:
+                    is_stuck, writes_ms = session.rows(waits)[0]
+                    if is_stuck or writes_ms is None or ctx.over():
+                        return bool(is_stuck)
+                    if writes_ms >= 1000 * ctx.seconds("write_timeout"):
+                        self._patience.note_hung(ctx, pod)
+                        return True
+                    time.sleep(_AGAIN_S)
         except (pymysql.MySQLError, OSError) as error:
             return is_silence(error)
 

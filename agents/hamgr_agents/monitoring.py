@@ -85,6 +85,10 @@ class Patience:
             known = self._troubles.get((ctx.name, ctx.node))
         return known.uid if known is not None and known.hangs else ""
 
+    def note_hung(self, ctx: ActionContext, pod: Obj) -> None:
+        """Its stop has found so."""
+        self._given_up(ctx, pod, Answer(hangs=True))
+
     def judge(self, ctx: ActionContext, pod: Obj, judged: Judgment, answer: Answer) -> ActionResult:
         """The monitor's result for a pod that has begun, and is neither ended nor being deleted.
 
@@ -95,7 +99,8 @@ class Patience:
             return self._given_up(ctx, pod, replace(answer, broken=sick.reason))
         if sick is not None and (answer.trouble or judged.state not in (PodState.READY, PodState.CUT_OFF)):
             # No recovery makes room, and where it starts anew it may not even answer queries any more.
-            return replace(sick, reason=f"{answer.trouble or judged.why}; {sick.reason}", heard=answer.heard)
+            why = answer.trouble or judged.why
+            return replace(sick, reason=f"{why}; {sick.reason}", attributes=ailing(ctx, why), heard=answer.heard)
         if judged.state is PodState.CUT_OFF and kubelet:
             why = f"{judged.why}, and its kubelet cannot change that: {kubelet}"
             return self._given_up(ctx, pod, replace(answer, broken=why))
@@ -148,10 +153,17 @@ class Patience:
             )
         if lasted < grace:
             why = f"{answer.trouble} (for {lasted:.1f} of {grace:g} s)"
-            told = {f"{AILING}{ctx.name}": answer.trouble} if ctx.interval_ms else {}
-            return ActionResult(Ocf.OK, why, told, heard=answer.heard, waiting=not ctx.interval_ms)
+            return ActionResult(
+                Ocf.OK, why, ailing(ctx, answer.trouble), heard=answer.heard, waiting=not ctx.interval_ms
+            )
         why = f"{answer.trouble}; this has lasted longer than {grace:g} s"
         return ActionResult(Ocf.ERR_GENERIC, why, heard=answer.heard)
+
+
+def ailing(ctx: ActionContext, why: str | None) -> dict[str, str | None]:
+    """The attribute by which a recurring monitor says that an instance does not serve, and is no failure; None: it
+    serves."""
+    return {f"{AILING}{ctx.name}": why} if ctx.interval_ms else {}
 
 
 def sick_disk(ctx: ActionContext, pod: Obj) -> ActionResult | None:

@@ -641,13 +641,12 @@ class PodAgent(Agent):
             ctx = replace(ctx, params={**ctx.params, "namespace": namespace})
 
         in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
-        hung = self._patience.hung(ctx)
         told_at: dict[str, float] = {}  # by UID: since when it is known to be deleted
         killed_at: dict[str, float] = {}  # by UID, of a pod that is stuck
 
         def hangs(pod: Obj) -> bool:
             """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
-            uid = uid_of(pod)
+            uid, hung = uid_of(pod), self._patience.hung(ctx)
             if uid != hung and may_be_late(ctx, pod):
                 return False
             since, bound_s = (told_at, _HUNG_S) if uid == hung else (killed_at, _KILLED_S)

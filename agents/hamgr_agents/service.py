@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import ClassVar
 
 from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult, Agent
@@ -56,6 +57,7 @@ from hamgr.kube.services import (
     waits_for_readiness,
 )
 from hamgr_agents import reads
+from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import Due, access, ask_for, look_up, settle, waiting
 
 _PATIENCE_S = 5.0
@@ -174,7 +176,11 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.OK)
         why = f"the endpoints of Service {namespace}/{ctx.text('service')} do not show pod {name} as ready yet"
         left_s = patience - ctx.clock()
-        return Due(why, left_s) if left_s > 0 else ActionResult(Ocf.OK, why)
+        if left_s > 0:
+            return Due(why, left_s)
+        with self._lock:  # the monitor need not wait as long again
+            self._lagging[ctx.name, ctx.node] = ctx.clock() - _PATIENCE_S
+        return ActionResult(Ocf.OK, why)
 
     def _service_problem(self, ctx: ActionContext, labels: Mapping[str, str]) -> str:
         """Why the Service cannot bring clients to a pod with these labels; creates it where that is wanted; empty: it
@@ -267,6 +273,10 @@ class ServiceAgent(Agent):
         """OK: the pod here is the labeled one, and the endpoints show it unless it is not ready just now."""
         if _serves_reads(ctx):
             return _monitor_reads(ctx)
+        result = self._monitor(ctx)
+        return replace(result, attributes={**ailing(ctx, None), **result.attributes})
+
+    def _monitor(self, ctx: ActionContext) -> ActionResult:
         namespace, name = ctx.text("namespace"), pod_name(_active_instance(ctx), ctx.node)
         pod = look_up(ctx, POD, name, namespace)
         if not _is_active(pod):
@@ -307,7 +317,7 @@ class ServiceAgent(Agent):
             since = self._lagging.setdefault((ctx.name, ctx.node), ctx.clock())
         if ctx.clock() - since < _PATIENCE_S:
             return ActionResult(Ocf.OK, why)
-        return ActionResult(Ocf.DEGRADED, f"{why}: {advice}")
+        return ActionResult(Ocf.DEGRADED, f"{why}: {advice}", ailing(ctx, why))
 
     def _known_slices(self, ctx: ActionContext) -> list[Obj]:
         return access(ctx).cache.list(ENDPOINT_SLICE, ctx.text("namespace"))

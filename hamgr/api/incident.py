@@ -44,7 +44,8 @@ class Outage:
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """One disturbance. id: the number of the event that it began with. ordered: somebody asked for it.
+    """One disturbance. id: the number of the event that it began with. ordered: somebody asked for it, and
+    nothing has failed.
 
     data: what is known about acknowledged writes; data_certain: whether that is that none was lost.
     """

@@ -234,7 +234,7 @@ def _told(story: _Story, first: _Noted) -> Incident:
         began=text_of(began),
         ended=text_of(steps[-1].at if steps else first.at),
         cause=_cause(story, first),
-        ordered=not story.is_unasked,
+        ordered=not (story.is_unasked or story.failures),
         nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
         outages=outages,
         steps=tuple(Step(text_of(s.at), round(s.at - began, 3), s.kind, s.text, s.who) for s in steps),

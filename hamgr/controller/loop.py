@@ -230,10 +230,13 @@ class Controller:
             self._away_for_all_at = now
         return now - self._away_for_all_at > self._settings.api_stale_s
 
-    def _seeing(self, nodes: set[str]) -> set[str]:
-        """Those whose daemons do not say that they have lost sight of the API server."""
-        hosts = self._deps.store.read(HOSTS).entries
-        return nodes - {key.removeprefix(HOSTS) for key, entry in hosts.items() if _says_blind(entry.value)}
+    def _seeing(self, nodes: set[str], *, with_kubelet: bool = False) -> set[str]:
+        """Those whose daemons do not say that they have lost sight of the API server; nor, if that is asked, that their
+        kubelets do not work."""
+        hosts = {
+            key.removeprefix(HOSTS): _host(entry.value) for key, entry in self._deps.store.read(HOSTS).entries.items()
+        }
+        return nodes - {node for node, host in hosts.items() if host.blind or (with_kubelet and host.kubelet)}
 
     def _others_may_manage(self) -> bool:
         """Whether our place was not offered yet to some daemon that is there now. One that could not read the cluster
@@ -246,12 +249,12 @@ class Controller:
 
     def _are_freer(self, others: set[str]) -> bool:
         """Whether the daemon of one of these nodes had better lead. A blind one would not take the place, which would
-        go round among the others."""
+        go round among the others. One whose kubelet does not work is free because it was fenced."""
         if self._deps.cache is None or self._deps.cache.seen_for_s(POD) < _REST_S:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
         node = self._settings.node
-        return has_freer(node, others, pods) and has_freer(node, self._seeing(others), pods)
+        return has_freer(node, others, pods) and has_freer(node, self._seeing(others, with_kubelet=True), pods)
 
     def _misses_one_of(self, others: set[str]) -> bool:
         """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""
@@ -340,8 +343,8 @@ class Controller:
             self._leadership.resign()
 
 
-def _says_blind(value: object) -> bool:
+def _host(value: object) -> HostView:
     try:
-        return HostView.from_json(value).blind
+        return HostView.from_json(value)
     except ValueError:
-        return False
+        return HostView()

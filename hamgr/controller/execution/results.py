@@ -168,6 +168,7 @@ class OperationResults:
             self._waiting.end(result.op.name, failure if failed else "", run.began)
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
+        if not failed and in_flight and result.op.task in ("start", "monitor") and executed.rc in RUNS:
             self._forget_eviction(executed.resource, result.op.node)
         if failed:
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has failed")
@@ -177,9 +178,9 @@ class OperationResults:
         elif in_flight and run is not self._transitions.run:  # what had to wait for it may go on
             self._transitions.reschedule(f"{result.op.task} of {result.op.name} on {result.op.node} has ended")
 
-    def _forget_eviction(self, resource: str, started_on: str) -> None:
+    def _forget_eviction(self, resource: str, runs_on: str) -> None:
         """What `kubectl drain` has taken off a cordoned node runs elsewhere: nobody has to clean up after that."""
-        for node in {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED} - {started_on}:
+        for node in {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED} - {runs_on}:
             state = self._cluster_state.state(node)
             is_all = history.fail_counts(state).get(resource) == 1 and history.not_running(state, resource)
             if is_all and history.was_found_gone(state, resource):

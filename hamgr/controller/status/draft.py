@@ -29,7 +29,7 @@ from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
 from hamgr.controller.state.homes import Homes
 from hamgr.executor.ocf import rc_text, status_text
-from hamgr.executor.sets import STATE
+from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_RESOURCE, POD, home_of, instance_of
@@ -142,7 +142,8 @@ def _node(node: Node, seen: NodeStatus) -> NodeStatus:
 def _degraded(cib: Cib) -> Iterator[Finding]:
     for state in cib.node_states:
         for resource, why in history.degraded(state).items():
-            text = f"{resource} on {state.name} serves, but not as it should: {why}"
+            how = "does not serve" if state.attributes.get(f"{AILING}{resource}") else "serves, but not as it should"
+            text = f"{resource} on {state.name} {how}: {why}"
             yield Finding("resource-degraded", text, CRITICAL, resource, state.name)
 
 

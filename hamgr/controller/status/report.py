@@ -223,7 +223,7 @@ class Reporter:
             unwarmed=dict(insight.unwarmed.items() - warm),
         )
         hindrances = [*self._sight()] or self._held_up()
-        found = self._patience.settle((*assess(replace(document, findings=()), insight), *hindrances), self._clock())
+        found = self._patience.settle((*assess(document, insight), *hindrances), self._clock())
         return document.with_findings((*found, *document.findings))
 
     def _quickly_said(self) -> StatusDoc:

@@ -450,6 +450,20 @@ def test_a_disk_that_hangs_is_noticed_though_the_server_answers(
     wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.OK)
 
 
+def test_so_it_is_by_a_stop_that_comes_before_the_monitor_knows(
+    world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A move just then waited for the stop's timeout."""
+    monkeypatch.setattr("hamgr_agents.pod._HUNG_S", 0.2)
+    params = params_for(server_on_disk, world) | {"write_timeout": "1s"}
+    agent, ctx, _ = monitored(context, params)
+    world.script.stubborn.add("db-n1")
+    disk.stall("pvc-1")
+    assert agent.for_new_leader().perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "300ms"})).rc
+    result = agent.perform("stop", context("db", "n1", **params))
+    assert "cannot be stopped: its processes do not end" in result.reason
+
+
 def test_the_row_of_the_last_leader_has_as_long_as_any_other(
     world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore
 ) -> None:

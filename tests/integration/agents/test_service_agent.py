@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -260,15 +261,17 @@ def test_endpoints_that_stand_still_fail_no_start_and_are_told(world: ScriptedCl
     world.script.no_endpoints = True
     result = AGENT.perform("start", context("ip", "n1", timeout_s=1.0, **PARAMS))
     assert (result.rc, "do not show pod db-n1 as ready yet" in result.reason) == (Ocf.OK, True)
-    now = [100.0]
-    ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9)
-    wait_until(lambda: AGENT.perform("monitor", ctx).rc is Ocf.OK)
+    now = [time.monotonic()]
+    ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9, interval_ms=1000)
+    assert "not among the endpoints" in str(AGENT.perform("monitor", ctx).attributes["ailing-ip"])
+    anothers = AGENT.for_new_leader()
+    assert anothers.perform("monitor", ctx).rc is Ocf.OK
     now[0] += 5.0
-    late = AGENT.perform("monitor", ctx)
+    late = anothers.perform("monitor", ctx)
     assert (late.rc, "does Kubernetes' controller manager work?" in late.reason) == (Ocf.DEGRADED, True)
     world.script.no_endpoints = False
     world.nudge()
-    wait_until(lambda: AGENT.perform("monitor", ctx).reason == "")
+    wait_until(lambda: AGENT.perform("monitor", ctx) == ActionResult(Ocf.OK, "", {"ailing-ip": None}))
 
 
 def add_pod_that_has_answered(world: ScriptedCluster) -> None:
@@ -291,7 +294,7 @@ def test_that_a_selector_keeps_clients_from_such_a_pod_is_told(world: ScriptedCl
     add_service(world, SELECTOR)
     add_pod_that_has_answered(world)
     assert AGENT.perform("start", context("ip", "n1", timeout_s=1.0, **PARAMS)).rc is Ocf.OK
-    now = [100.0]
+    now = [time.monotonic()]
     ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9)
     wait_until(lambda: "readiness probe does not say so" in AGENT.perform("monitor", ctx).reason)
     now[0] += 5.0

@@ -169,11 +169,14 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
     assert offers() == 1
 
 
-def test_no_place_is_offered_to_a_blind_daemon(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It would not take it, and the others would pass it round for ever."""
+@pytest.mark.parametrize("host", [HostView(blind=True), HostView(kubelet="it does not answer")])
+def test_no_place_is_offered_to_a_daemon_that_is_blind_or_has_no_kubelet(
+    run: Any, store: Store, monkeypatch: pytest.MonkeyPatch, host: HostView
+) -> None:
+    """One would not take it, and the others would pass it round for ever. The other would lead on a fenced node."""
     monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
     monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
-    store.transact(puts={"members/n2": {"node": "n2"}, "hosts/n2": HostView(blind=True).to_json()})
+    store.transact(puts={"members/n2": {"node": "n2"}, "hosts/n2": host.to_json()})
     running = run(cache=CacheWithInstance())
     wait_until(lambda: running.leads)
     running.let_pass(15)

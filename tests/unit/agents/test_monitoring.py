@@ -121,7 +121,7 @@ def test_it_is_not_taken_back_before_the_pod_serves_or_has_failed(
     assert said(pod()) == said(crashing("10s")) == {"ailing-db": None}
     assert said(pod("False", "False"), interval_ms=0) == {}
     world.host = HostView(disks={"pv-1": DiskView(10 * GIB, 0, full=True)})
-    assert said(pod("False", "False")) == {}
+    assert "is being restarted" in str(said(pod("False", "False"))["ailing-db"])  # it is left in place, and is down
 
 
 def test_a_pod_that_was_given_up_for_crashing_is_given_no_time_by_the_next_look(world: World) -> None:

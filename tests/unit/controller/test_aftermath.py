@@ -11,7 +11,8 @@ from fixtures.stepped_world import GROUP, Stepped, at_rest
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.executor.agent import RAN_HERE
-from hamgr.executor.ocf import Ocf
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
 from hamgr.executor.sets import AILING
 from hamgr.fencer.reasons import reason
 
@@ -58,6 +59,35 @@ def test_a_master_that_is_evicted_before_its_switchover_leaves_the_node(monkeypa
     assert len(world.where("db:0")) == 1
     assert node not in world.where("db:0")
     assert not history.fail_counts(world.cluster_state.state(node))
+
+
+def test_nor_does_one_whose_leader_has_not_seen_its_start_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    def cordon() -> None:
+        monkeypatch.setattr(world.parts.observations, "node_object", lambda n: {"spec": {"unschedulable": n == "n1"}})
+
+    world = at_rest(PREFERS_N1)
+    cordon()
+    world.fail("db", Ocf.NOT_RUNNING)
+    world.after("start disk")
+    world.advance(0.05)
+    world.truth |= {(op.name, op.node) for op in world.ops("start", "db")}
+    world.lead()
+    cordon()
+    world.rest()
+    assert "start db" not in world.done
+    assert not history.fail_counts(world.cluster_state.state("n1"))
+
+
+def test_what_is_degraded_and_does_not_answer_is_told_once_as_down() -> None:
+    world = at_rest(PREFERS_N1)
+    (monitor,) = (op for op in world.executor.recurring() if op.name == "db")
+    told = OpResult(
+        monitor, Ocf.DEGRADED, ExecStatus.DONE, "it hangs; its disk is full", attributes={f"{AILING}db": "so"}
+    )
+    world.leader.operation_ended(told)
+    assert [one.text for one in findings(world) if one.resource == "db"] == [
+        "db on n1 does not serve: it hangs; its disk is full"
+    ]
 
 
 @pytest.mark.parametrize("first", ["db", "disk"])
