@@ -47,6 +47,7 @@ _DEFAULT_PORT = 3306
 _ASK_S = 2.0
 _SHORTEST_S = 0.1
 _AGAIN_S = 0.02
+_LEFT_TO_END = 5 / 6  # of a stop's time, whatever is waited for before
 _TURN_S = 1.0  # for which another action on the same server is waited for
 _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 
@@ -195,10 +196,12 @@ class MariaDbAgent(PodAgent):
             with Session(self._some_login(ctx, pod)[0]) as session:
                 while True:
                     is_stuck, writes_ms = session.rows(waits)[0]
-                    if is_stuck or writes_ms is None or ctx.over():
+                    if is_stuck or writes_ms is None:
                         return bool(is_stuck)
                     if writes_ms >= 1000 * ctx.seconds("write_timeout"):
                         self._patience.note_hung(ctx, pod)
+                        return True
+                    if ctx.over() or ctx.left_s() < ctx.timeout_s * _LEFT_TO_END:
                         return True
                     time.sleep(_AGAIN_S)
         except (pymysql.MySQLError, OSError) as error:

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import ClassVar
 
 from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult, Agent
@@ -273,10 +272,6 @@ class ServiceAgent(Agent):
         """OK: the pod here is the labeled one, and the endpoints show it unless it is not ready just now."""
         if _serves_reads(ctx):
             return _monitor_reads(ctx)
-        result = self._monitor(ctx)
-        return replace(result, attributes={**ailing(ctx, None), **result.attributes})
-
-    def _monitor(self, ctx: ActionContext) -> ActionResult:
         namespace, name = ctx.text("namespace"), pod_name(_active_instance(ctx), ctx.node)
         pod = look_up(ctx, POD, name, namespace)
         if not _is_active(pod):
@@ -296,28 +291,37 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.OK, f"pod {name} is not ready, so clients wait")  # its own monitor judges that
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)
-            return ActionResult(Ocf.DEGRADED, _told_left(namespace, ctx.text("service"), left))
-        shown = _shows(self._known_endpoints(ctx), uid_of(pod))
-        if shown or _shows(endpoints(access(ctx).kube, namespace, ctx.text("service")), uid_of(pod)):
+            return ActionResult(Ocf.DEGRADED, _told_left(namespace, ctx.text("service"), left), ailing(ctx, None))
+        return self._by_endpoints(ctx, pod)
+
+    def _by_endpoints(self, ctx: ActionContext, pod: Obj) -> ActionResult:
+        """The monitor's result where the pod is active, and nothing is wrong with the Service."""
+        namespace, service, shown = ctx.text("namespace"), ctx.text("service"), self._known_endpoints(ctx)
+        if not _shows(shown, uid_of(pod)):
+            shown = endpoints(access(ctx).kube, namespace, service)
+        if _shows(shown, uid_of(pod)):
             with self._lock:
                 self._lagging.pop((ctx.name, ctx.node), None)
-            return ActionResult(Ocf.OK)
-        self._lead_if_active(ctx, name)
-        why = f"pod {name} is ready and active, but not among the endpoints of {namespace}/{ctx.text('service')} yet"
-        return self._behind(ctx, why, "does Kubernetes' controller manager work?")
+            return ActionResult(Ocf.OK, attributes=ailing(ctx, None))
+        self._lead_if_active(ctx, name_of(pod))
+        serves = any(endpoint.ready and endpoint.pod_uid == uid_of(pod) for endpoint in shown)
+        among = "not the only one among" if serves else "not among"
+        why = f"pod {name_of(pod)} is ready and active, but {among} the endpoints of {namespace}/{service} yet"
+        return self._behind(ctx, why, "does Kubernetes' controller manager work?", serves=serves)
 
     def _lead_if_active(self, ctx: ActionContext, name: str) -> None:
         """By the pod as it is now: a fence may just have led the clients away."""
         if _is_active(pod := ask_for(ctx, POD, name, ctx.text("namespace"))):
             self._lead(ctx, pod)
 
-    def _behind(self, ctx: ActionContext, why: str, advice: str) -> ActionResult:
-        """Of endpoints that do not show a pod that serves and is active: degraded once that has lasted."""
+    def _behind(self, ctx: ActionContext, why: str, advice: str, *, serves: bool = False) -> ActionResult:
+        """Of endpoints that do not show just the pod that is active: degraded once that has lasted. serves: some
+        clients get there all the same."""
         with self._lock:
             since = self._lagging.setdefault((ctx.name, ctx.node), ctx.clock())
         if ctx.clock() - since < _PATIENCE_S:
             return ActionResult(Ocf.OK, why)
-        return ActionResult(Ocf.DEGRADED, f"{why}: {advice}", ailing(ctx, why))
+        return ActionResult(Ocf.DEGRADED, f"{why}: {advice}", ailing(ctx, None if serves else why))
 
     def _known_slices(self, ctx: ActionContext) -> list[Obj]:
         return access(ctx).cache.list(ENDPOINT_SLICE, ctx.text("namespace"))

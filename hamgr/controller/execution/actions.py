@@ -54,9 +54,10 @@ class TransitionActions:
             case "rsc", "cancel":
                 run.graph.confirm(action.id)
                 forget = (action.history_id, action.cancel_task, action.interval_ms)
-                well = {f"{AILING}{action.resource}": None}  # no monitor might take that back any more
                 self._cluster_state.update(action.node, lambda s: history.forget_operation(s, *forget))
-                self._cluster_state.update(action.node, lambda s: history.set_attributes(s, well))
+                if action.reason == "orphan":  # it is configured no more, and would never take that back
+                    well = {f"{AILING}{action.resource}": None}
+                    self._cluster_state.update(action.node, lambda s: history.set_attributes(s, well))
                 return CancelMonitor(action.resource, action.cancel_task, action.interval_ms, action.node)
             case "rsc", task if task != "delete" and not self._is_done_at_once(action):
                 self._record_intent(run, action)

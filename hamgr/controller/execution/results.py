@@ -282,7 +282,7 @@ class OperationResults:
                 **part_of(whole_of(self._cluster.configured.cib, name), name),
                 "before_at": round(result.before_at, 3),
             }
-            told |= {"role": "Promoted"} if result.rc is Ocf.RUNNING_PROMOTED else {}
+            told |= {"role": "Promoted"} if result.rc in (Ocf.RUNNING_PROMOTED, Ocf.DEGRADED_PROMOTED) else {}
             self._recorder.emit("ailing", text, level="warning", node=node, resource=name, **told)
         elif before and not now and result.rc in RUNS:
             self._recorder.emit("recovered", f"{name} on {node} serves again", node=node, resource=name)

@@ -235,15 +235,17 @@ def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
 
 
 def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
-    """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it where that pod
-    should not be started, or cannot."""
+    """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it with a kubelet
+    that will not start that pod, nor where the pod has failed and Kubernetes would not put it."""
     if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
         return False
     if rule.code not in (*_KEPT_OFF, NO_KUBELET):
         return True
     pods = {leaf.id for leaf in leaves if _pod_sources(leaf)}
     entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]
-    return not entries or any(history.may_run(entry) for entry in entries)  # what was forgotten may serve
+    if not entries or any(history.may_run(entry) for entry in entries):  # what was forgotten may serve
+        return True
+    return rule.code != NO_KUBELET and history.fail_counts(state).keys().isdisjoint(entry.id for entry in entries)
 
 
 def runs_well(state: NodeState, ids: Collection[str]) -> bool:

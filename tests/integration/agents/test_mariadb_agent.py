@@ -460,7 +460,7 @@ def test_so_it_is_by_a_stop_that_comes_before_the_monitor_knows(
     world.script.stubborn.add("db-n1")
     disk.stall("pvc-1")
     assert agent.for_new_leader().perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "300ms"})).rc
-    result = agent.perform("stop", context("db", "n1", **params))
+    result = agent.perform("stop", context("db", "n1", timeout_s=30.0, **params))
     assert "cannot be stopped: its processes do not end" in result.reason
 
 

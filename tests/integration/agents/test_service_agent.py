@@ -265,7 +265,8 @@ def test_endpoints_that_stand_still_fail_no_start_and_are_told(world: ScriptedCl
     ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9, interval_ms=1000)
     assert "not among the endpoints" in str(AGENT.perform("monitor", ctx).attributes["ailing-ip"])
     anothers = AGENT.for_new_leader()
-    assert anothers.perform("monitor", ctx).rc is Ocf.OK
+    unsure = anothers.perform("monitor", ctx)
+    assert (unsure.rc, unsure.attributes) == (Ocf.OK, {})
     now[0] += 5.0
     late = anothers.perform("monitor", ctx)
     assert (late.rc, "does Kubernetes' controller manager work?" in late.reason) == (Ocf.DEGRADED, True)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
-from fixtures.leader_world import published_by, reporter_of
-from fixtures.stepped_world import GROUP, Stepped, at_rest
+from fixtures.leader_world import Told, published_by, reporter_of
+from fixtures.stepped_world import GROUP, SET, Stepped, at_rest
 
+from hamgr.api.events import Event
+from hamgr.api.incidents import incidents
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.executor.agent import RAN_HERE
@@ -131,3 +133,32 @@ def test_nothing_is_ailing_for_ever_since_its_monitor_was_disabled() -> None:
     world.change("5s}}", "5s}, operations: {monitor: {interval: 1s, enabled: false}}}")
     world.rest()
     assert f"{AILING}db" not in world.cluster_state.state("n1").attributes
+
+
+@pytest.mark.parametrize("text", [GROUP, SET], ids=["group", "set"])
+def test_an_outage_on_a_full_disk_ends_also_when_that_is_mended_in_maintenance(
+    text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world, events = at_rest(text), list[Event]()
+    monkeypatch.setattr(Told, "_write", lambda _self, event: events.append(event))
+    name, rc = ("db", Ocf.DEGRADED) if text is GROUP else ("db:0", Ocf.DEGRADED_PROMOTED)
+    (monitor,) = (op for op in world.executor.recurring() if op.name == name)
+    world.leader.operation_ended(OpResult(monitor, rc, ExecStatus.DONE, attributes={f"{AILING}{name}": "it hangs"}))
+    for on in (True, False):
+        world.order("maintenance", on=on)
+        world.rest()
+    (monitor,) = (op for op in world.executor.recurring() if op.name == name)
+    world.leader.operation_ended(OpResult(monitor, rc, ExecStatus.DONE, attributes={f"{AILING}{name}": None}))
+    assert [(len(one.outages), one.over) for one in incidents(enumerate(events), [])] == [(1, True)]
+
+
+def test_an_instance_that_is_restarted_in_turn_keeps_its_tainted_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = at_rest(SET.replace("clone-max: 2", "clone-max: 3"))
+    (node,) = world.where("db:1")
+    taints = {node: [{"key": "x", "effect": "NoSchedule"}]}
+    monkeypatch.setattr(world.parts.observations, "node_object", lambda name: {"spec": {"taints": taints.get(name)}})
+    world.change("set/m", "set/new")
+    world.after("stop db:1")
+    world.leave("event")
+    world.rest()
+    assert world.where("db:1") == [node]
