@@ -110,7 +110,10 @@ _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_p
 _FOR_US_ALONE = "SET SESSION sql_log_bin = 0"
 _NO_LONG_LOCKS = "SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1"
 _WRITE = "REPLACE INTO hamgr.probe VALUES (1, CURRENT_TIMESTAMP(3))"
-_WRITES_MS = f"(SELECT MAX(time_ms) FROM information_schema.processlist WHERE info = '{_WRITE}')"
+_WAITS = (
+    f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED}), "
+    f"(SELECT MAX(time_ms) FROM information_schema.processlist WHERE info = '{_WRITE}')"
+)
 _PREPARE = (
     "CREATE DATABASE IF NOT EXISTS hamgr",
     "CREATE TABLE IF NOT EXISTS hamgr.probe (id INT PRIMARY KEY, at TIMESTAMP(3) NOT NULL) ENGINE=InnoDB",
@@ -183,29 +186,31 @@ class MariaDbAgent(PodAgent):
         after a crash."""
         in_vain = sick_disk(ctx, pod) is not None
         if not in_vain and address_of(pod) and not is_terminating(pod):  # one that ends in good order is silent, too
-            in_vain = self._is_stuck(ctx, pod)
+            in_vain = self._will_hardly_end(ctx, pod)
         return min(grace_of(pod), _IN_VAIN_S) if in_vain else grace_of(pod)
 
-    def _is_stuck(self, ctx: ActionContext, pod: Obj) -> bool:
-        """The row of a monitor that was ended for this stop is waited for: once the server shuts down, nothing tells a
-        disk that hangs from much to save."""
+    def _will_hardly_end(self, ctx: ActionContext, pod: Obj) -> bool:
         import pymysql
 
-        waits = f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED}), {_WRITES_MS}"
         try:
             with Session(self._some_login(ctx, pod)[0]) as session:
-                while True:
-                    is_stuck, writes_ms = session.rows(waits)[0]
-                    if is_stuck or writes_ms is None:
-                        return bool(is_stuck)
-                    if writes_ms >= 1000 * ctx.seconds("write_timeout"):
-                        self._patience.note_hung(ctx, pod)
-                        return True
-                    if ctx.over() or ctx.left_s() < ctx.timeout_s * _LEFT_TO_END:
-                        return True
-                    time.sleep(_AGAIN_S)
+                return self.is_stuck(ctx, session, pod)
         except (pymysql.MySQLError, OSError) as error:
             return is_silence(error)
+
+    def is_stuck(self, ctx: ActionContext, session: Session, pod: Obj) -> bool:
+        """Of a server that is to be stopped. The row of a monitor that was ended for that is waited for: once the
+        server shuts down, nothing tells a disk that hangs from much to save. Raises what sessions raise."""
+        while True:
+            waits, writes_ms = session.rows(_WAITS)[0]
+            if waits or writes_ms is None:
+                return bool(waits)
+            if writes_ms >= 1000 * ctx.seconds("write_timeout"):
+                self._patience.note_hung(ctx, pod)
+                return True
+            if ctx.over() or ctx.left_s() < ctx.timeout_s * _LEFT_TO_END:
+                return True
+            time.sleep(_AGAIN_S)
 
     def _write(self, ctx: ActionContext, login: Login, where: str) -> Answer:
         """Write a row, by the leader's one writing session. Raises Barred."""

@@ -18,6 +18,7 @@ from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import (
+    AILING,
     ALONE,
     PROMOTED,
     READS,
@@ -86,7 +87,7 @@ from hamgr_agents.replication.settings import replica_account
 from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, Since, State, stop_reconnecting, tend_master, tend_replica
-from hamgr_agents.replication.view import Seen, look, still_receives
+from hamgr_agents.replication.view import Seen, look, replication, still_receives
 from hamgr_agents.sql import (
     Login,
     Session,
@@ -419,7 +420,10 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return copied
         result = super().monitor(ctx)
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
-            return replace(result, rc=result.rc.promoted) if _role(ctx) == PROMOTED else result
+            if _role(ctx) == PROMOTED:
+                return replace(result, rc=result.rc.promoted)
+            is_down = result.attributes.get(f"{AILING}{ctx.name}")
+            return replace(result, attributes={**result.attributes, **(_unpromotable(ctx) if is_down else {})})
         tended = self._tended(ctx, replace(result, rc=Ocf.OK), probes=not ctx.interval_ms)
         if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
             # No row is written to a replica, and of a master that nobody tends more than that is said.
@@ -428,6 +432,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return tended
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
         return replace(tended, rc=rc, reason=result.reason)
+
+    def is_stuck(self, ctx: ActionContext, session: Session, pod: Obj) -> bool:
+        """Also a replica whose receiving thread waits for its disk: that keeps it from answering this."""
+        if super().is_stuck(ctx, session, pod):
+            return True
+        replication(session)
+        return False
 
     def takes_writes(self, session: Session) -> bool:
         """An instance that is not promoted is read-only, and nothing is written there but what it receives."""
@@ -544,10 +555,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
             waits = _writes(ctx, _why_stuck(seen), untended=said(error)) if promoted else _writes(ctx, "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
-            attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads}
+            hangs = seen is None and not promoted and ctx.interval_ms and is_silence(error)
+            score = _unpromotable(ctx) if hangs else {}
+            attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads, **score}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
-        score = self._score(ctx, record, state)
-        attributes = dict(_attributes(ctx, score, state.told, state.reads))
+        attributes = dict(_attributes(ctx, self._score(ctx, record, state), state.told, state.reads))
         may_replace = (ctx.text("on_divergence") == "reseed" and not state.older) or "order_reseed" in ctx.meta
         saved = self._saved(ctx, state, group.terms.password) if ctx.interval_ms else None
         if saved is not None and (state.stranded or (state.apart and may_replace)):
@@ -909,6 +921,12 @@ def _copy_port(ctx: ActionContext) -> int:
 
 def _role(ctx: ActionContext) -> str:
     return next((peer.role for peer in ctx.peers if peer.instance == ctx.instance and peer.node == ctx.node), "")
+
+
+def _unpromotable(ctx: ActionContext) -> Mapping[str, str | None]:
+    """Of a replica that does not say what it has, as when its disk hangs or is full: its promotion would fail, and any
+    other one wait for its stop."""
+    return promotion_score(ctx.instance, _NEVER)
 
 
 def _state(ctx: ActionContext, told: str) -> dict[str, str | None]:

@@ -51,6 +51,8 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
             told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
             raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
         time.sleep(_LOOK_S)
+    if trouble := new_trouble(before, _status(store), answer.node):
+        raise CommandError(f"{answer.instance} on {answer.node} is promoted, but {trouble}", Exit.ERROR)
     if output == TEXT:
         away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
         click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
@@ -63,6 +65,15 @@ def _status(store: Store) -> StatusDoc:
         return StatusDoc.from_value(None if entry is None else entry.value)
     except ValueError:  # the leader writes it anew
         return StatusDoc("")
+
+
+def new_trouble(before: StatusDoc, now: StatusDoc, node: str) -> str:
+    """What is degraded on a node and was not, a Service whose endpoints stand still, say; empty: nothing."""
+
+    def degraded(doc: StatusDoc) -> dict[str, str]:
+        return {one.resource: one.text for one in doc.findings if (one.code, one.node) == ("resource-degraded", node)}
+
+    return "; ".join(text for name, text in degraded(now).items() if name not in degraded(before))
 
 
 def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:

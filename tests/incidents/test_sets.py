@@ -28,6 +28,7 @@ from hamgr_sandbox.node.containers import kill_container, known_containers
 from hamgr_sandbox.plane import HAMGRD, NODE_AGENT
 from hamgr_sandbox.processes import ProcessId
 
+from hamgr.api.events import Event
 from hamgr.kube.objects import PVC, uid_of
 from hamgr.kube.pods import is_ready
 
@@ -262,6 +263,32 @@ def _wrong_password(stage: SetCluster) -> None:
         stage.ask(f"KILL CONNECTION {thread}", master=True)
 
 
+def _hung_replica(*, crash: bool) -> Callable[[SetCluster], None]:
+    """It was chosen for the promotion, which failed; the next one waited for its stop, and that for its timeout."""
+
+    def strike(stage: SetCluster) -> None:
+        replica, node = stage.replicas()[0], _host(stage.instance(master=True))
+        score = f"master-mariadb:{replica['metadata']['labels']['hamgr.io/instance']}"
+        stage.sandbox.storage.stall(_claim(replica))
+        try:
+            stage.wait(
+                lambda: any(n.attributes.get(score) == "-INFINITY" for n in stage.status().nodes), 30, "its score"
+            )
+            began = len(stage.events())
+            stage.sandbox.crash(node) if crash else stage.order("standby", node)
+
+            def promotions() -> list[Event]:
+                return [e for e in stage.events()[began:] if e.code == "operation" and e.data["task"] == "promote"]
+
+            stage.wait(promotions, 60, "a promotion")
+            assert promotions()[0].level == "info"
+        finally:
+            stage.sandbox.storage.unstall(_claim(replica))
+        stage.sandbox.start(node) if crash else stage.order("unstandby", node)
+
+    return strike
+
+
 def _full(*, master: bool) -> Callable[[SetCluster], None]:
     def strike(stage: SetCluster) -> None:
         claim = _claim(stage.instance(master=master))
@@ -467,6 +494,8 @@ PAIR = (
     Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True), stays=False),
     Incident("wrong replication password", _wrong_password, stays=True),
     Incident("replica's disk full for 10 s", _full(master=False), stays=True),
+    Incident("replica's disk hangs when the master's node is drained", _hung_replica(crash=False), stays=True),
+    Incident("replica's disk hangs when the master's host crashes", _hung_replica(crash=True), stays=True),
     Incident("master's disk full for 10 s", _full(master=True), stays=True),
     Incident("replica cut off for a minute", _replica_away, stays=True),
     Incident("replica's host crashes while writes wait for it", _replica_crashes_while_writes_wait, stays=True),
@@ -475,6 +504,7 @@ PAIR = (
 THREE = (
     Incident("new template for three", _new_template),
     Incident("master's and best replica's host of three crash together", _master_and_best_replica),
+    Incident("a disk of three hangs when the master's host crashes", _hung_replica(crash=True)),
     Incident(f"one of three seeded with {FILLER_MB} MB", _large_copy, stays=True),
 )
 

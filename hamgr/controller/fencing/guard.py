@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from hamgr.cib.booleans import is_true
 from hamgr.cib.durations import parse_ms
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
@@ -51,7 +50,7 @@ class FenceGuard:
             bad=sum(self._cluster_state.membership(name) is MembershipState.LOST for name in nodes),
             past=[_past(r, now) for r in past if r.target.pods is None and not _is_to_come(r, now)],
             maintenance=self._cluster.options().maintenance,
-            node_maintenance=is_true(self._cluster.node_attributes(node).get("maintenance")),
+            node_maintenance=self._cluster.in_maintenance(node),
             changed_s=now - changed_at,
         )
         return may_fence(view, limits)

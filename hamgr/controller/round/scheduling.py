@@ -187,7 +187,7 @@ class Scheduling:
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
-        chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule)
+        chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule, self._cluster.in_maintenance)
         why += stays + blocked
         if chosen is not transition:
             self._refusals.look_again()

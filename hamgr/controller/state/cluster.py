@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from hamgr.cib import history
+from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Node
 from hamgr.clusterfile.agents import Agents
@@ -61,6 +62,10 @@ class Cluster:
     def leaving(self) -> tuple[str, ...]:
         """Nodes that are not configured any more and were not forgotten yet."""
         return () if self.configuration is None else self._state.leaving(self.configuration)
+
+    def in_maintenance(self, node: str) -> bool:
+        """Whether that node by itself is."""
+        return is_true(self.node_attributes(node).get("maintenance"))
 
     def node_attributes(self, node: str) -> dict[str, str]:
         """A node's permanent attributes, overrides included."""

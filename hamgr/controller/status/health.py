@@ -45,6 +45,7 @@ REPLICA_S = 10.0
 WRITES_S = 5.0
 """Seconds for which writes may wait for a replica: after that the master goes on alone, unless it may not."""
 _SERVICE = "hamgr:service"
+_REPLICATED = "hamgr:mariadb-replicated"
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,8 +100,8 @@ def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     if doc.maintenance:
         yield Finding(
             "maintenance",
-            "the cluster is in maintenance: nothing is started, stopped, moved or fenced, whatever fails; end it with "
-            "`hamgr maintenance off`",
+            "the cluster is in maintenance: nothing is started, stopped, moved or fenced, whatever fails"
+            f"{_unwatched_masters(doc)}; end it with `hamgr maintenance off`",
         )
     for node in doc.nodes:
         yield from _of_node(node, doc)
@@ -149,6 +150,7 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
         yield Finding("node-offline", _offline(node), node=name)
     if node.maintenance and not doc.maintenance:
         text = f"node {name} is in maintenance: nothing is started, stopped, monitored or fenced there"
+        text += _unwatched_masters(doc, name)
         yield Finding("node-maintenance", f"{text}; end it with `hamgr maintenance off {name}`", node=name)
     if node.standby_onfail:
         text = f"node {name} is in standby because an action with on-fail=standby has failed there"
@@ -197,6 +199,13 @@ _WARNED_OF = {
     UNSAFE: ("writes-unsafe", "may lose acknowledged writes"),
     UNPROBED: ("disk-unprobed", "would not fail over if its disk hung"),
 }
+
+
+def _unwatched_masters(doc: StatusDoc, node: str = "") -> str:
+    """What maintenance means for the masters on a node, or on any: only its monitor lets one go on alone."""
+    masters = (leaf for leaf in doc.leaves() if leaf.role == "Promoted" and leaf.agent == _REPLICATED)
+    names = [leaf.id for leaf in masters if not node or node in leaf.nodes]
+    return f", and writes to {', '.join(names)} wait while no replica acknowledges" if names else ""
 
 
 def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:

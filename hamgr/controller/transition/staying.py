@@ -61,23 +61,29 @@ def staying(
 
 
 def none_beside_a_blocked_one(
-    cib: Cib, transition: Transition, sets: Iterable[Sequence[Peer]], schedule: Callable[[Cib], Transition]
+    cib: Cib,
+    transition: Transition,
+    sets: Iterable[Sequence[Peer]],
+    schedule: Callable[[Cib], Transition],
+    in_maintenance: Callable[[str], bool],
 ) -> tuple[Transition, tuple[str, ...]]:
-    """The transition without promotions beside a master that has failed and is left alone (on-fail: block), and why.
+    """The transition without promotions beside a master that is left alone, and why: it has failed (on-fail: block),
+    or its node is in maintenance.
 
     The scheduler does not count one whose group has to leave its node. sets: the instances of each that it promotes.
     """
     told = []
     for peers in sets:
         masters = (peer for peer in peers if peer.role == PROMOTED and not peer.lost)
-        failed = (peer for peer in masters if history.awaits_stop(history.node_state(cib, peer.node), peer.instance))
-        left = [
-            peer for peer in failed if not (_does(transition, "demote", [peer]) or _does(transition, "stop", [peer]))
-        ]
-        if left and left[0].score > 0:  # the disk below it has none
-            cib = _scored(cib, (peer for peer in peers if peer.role == UNPROMOTED), -INFINITY)
-            transition = schedule(cib)
-            told.append(f"{left[0].instance} has failed and stays promoted: no other is, until it is cleaned up")
+        for peer in (one for one in masters if one.score > 0):  # the disk below it has none
+            if _does(transition, "demote", [peer]) or _does(transition, "stop", [peer]):
+                continue
+            has_failed = history.awaits_stop(history.node_state(cib, peer.node), peer.instance)
+            if has_failed or in_maintenance(peer.node):
+                cib = _scored(cib, (other for other in peers if other.role == UNPROMOTED), -INFINITY)
+                transition = schedule(cib)
+            if has_failed:
+                told.append(f"{peer.instance} has failed and stays promoted: no other is, until it is cleaned up")
     return transition, tuple(told)
 
 

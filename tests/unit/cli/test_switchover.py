@@ -107,3 +107,10 @@ def test_a_loss_is_accepted_only_by_who_says_so_and_confirms_it(
     monkeypatch.setattr(switchover, "switch", switch)
     CliRunner().invoke(switchover.switchover, ["set", "n2", *options])
     assert ordered == [Switchover("set", "n2", 30.0, accept_loss) for accept_loss in accepted]
+
+
+def test_a_switchover_has_not_succeeded_while_no_client_gets_there() -> None:
+    still = Finding("resource-degraded", "writes on n1 does not serve", "critical", "writes", "n1")
+    well, bad = StatusDoc("test"), StatusDoc("test", findings=(still,))
+    told = [switching.new_trouble(before, bad, node) for before, node in ((well, "n1"), (well, "n2"), (bad, "n1"))]
+    assert told == [still.text, "", ""]

@@ -162,3 +162,12 @@ def test_an_instance_that_is_restarted_in_turn_keeps_its_tainted_node(monkeypatc
     world.leave("event")
     world.rest()
     assert world.where("db:1") == [node]
+
+
+def test_nobody_is_promoted_beside_a_master_whose_node_is_in_maintenance() -> None:
+    world = at_rest()
+    (node,) = world.where("db:0")
+    world.order("maintenance", node=node, on=True)
+    world.rest()
+    assert (world.done, world.violations) == ([], [])
+    assert any("writes to db:0 wait while no replica acknowledges" in one.text for one in findings(world))
