@@ -720,7 +720,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 # One that is about to be stopped may have failed; nobody is promoted before it runs no more.
                 told = f"{ctx.instance} is not demoted: {why}"
                 return ActionResult(Ocf.OK, told) if stops else waiting(told)
-            return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be demoted: {said(error)}")
+            rc = Ocf.NOT_RUNNING if isinstance(error, NoPod) else Ocf.ERR_GENERIC  # taken away: it has not broken down
+            return ActionResult(rc, f"{ctx.instance} cannot be demoted: {said(error)}")
         return ActionResult(Ocf.OK, heard=True)
 
     # -- what the sequences work on ------------------------------------------------------------------------------

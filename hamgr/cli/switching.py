@@ -23,6 +23,7 @@ from hamgr.store.store import Store
 _LOOK_S = 0.1
 _GRACE_S = 5.0  # beyond the order's own time, until the leader has told what became of it
 _WHOLE_S = 1.0
+_DEGRADED = "resource-degraded"
 _TELLING = ("stop", "demote", "promote", "start")
 
 
@@ -69,11 +70,9 @@ def _status(store: Store) -> StatusDoc:
 
 def new_trouble(before: StatusDoc, now: StatusDoc, node: str) -> str:
     """What is degraded on a node and was not, a Service whose endpoints stand still, say; empty: nothing."""
-
-    def degraded(doc: StatusDoc) -> dict[str, str]:
-        return {one.resource: one.text for one in doc.findings if (one.code, one.node) == ("resource-degraded", node)}
-
-    return "; ".join(text for name, text in degraded(now).items() if name not in degraded(before))
+    known = {one.resource for one in before.findings if one.code == _DEGRADED}  # on whatever node
+    found = (one for one in now.findings if (one.code, one.node) == (_DEGRADED, node) and one.resource not in known)
+    return "; ".join(one.text for one in found)
 
 
 def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:

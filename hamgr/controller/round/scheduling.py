@@ -187,9 +187,10 @@ class Scheduling:
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
+        is_held = chosen is not transition  # the end of a maintenance is news by itself
         chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule, self._cluster.in_maintenance)
         why += stays + blocked
-        if chosen is not transition:
+        if is_held or blocked:
             self._refusals.look_again()
         if why != self._transitions.waiting_restarts:
             self._transitions.waiting_restarts = why

@@ -45,8 +45,8 @@ def turn(
     missing: Collection[int] = (),
     ended: Collection[int] = (),
 ) -> Turn:
-    """Whose turn it is. peers: all instances of the set; a replica is relied on once it has a promotion score and
-    serves reads.
+    """Whose turn it is. peers: all instances of the set; a replica is relied on while it serves reads, or,
+    where its agent says nothing of that, has a promotion score.
 
     One that nobody relies on is restarted at once; another one only while all are relied on, and those that have had
     their turn are in step. promotes: the instance that is about to be promoted, which comes first; empty: none is.
@@ -63,7 +63,7 @@ def turn(
         needed = (peer for peer in running if _is_relied_on(peer) or (may_succeed and peer.score > 0))
         return Turn(frozenset(peer.number for peer in needed if peer.number in restarting))
     if promoted is None and promotes:
-        able = frozenset(peer.number for peer in running if peer.score > 0) & frozenset(restarting)
+        able = frozenset(peer.number for peer in running if peer.score > 0 or _is_relied_on(peer)) & restarting
         # Who was demoted to be restarted is still the best one by its score, and would only have to be demoted again.
         renewed = not refused and any(peer.number not in restarting and _is_relied_on(peer) for peer in running)
         leaves = promotes if renewed and number_of(promotes) in able else ""
@@ -90,7 +90,8 @@ def turn(
 
 
 def _is_relied_on(peer: Peer) -> bool:
-    return peer.score > 0 and peer.attributes.get(f"{READS}{peer.instance}", "yes") == "yes"
+    """Also one that has just missed an answer, and has no score until the next: it still serves reads."""
+    return peer.attributes.get(f"{READS}{peer.instance}", "yes" if peer.score > 0 else "") == "yes"
 
 
 def in_turn(

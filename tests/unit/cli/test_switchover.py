@@ -112,5 +112,6 @@ def test_a_loss_is_accepted_only_by_who_says_so_and_confirms_it(
 def test_a_switchover_has_not_succeeded_while_no_client_gets_there() -> None:
     still = Finding("resource-degraded", "writes on n1 does not serve", "critical", "writes", "n1")
     well, bad = StatusDoc("test"), StatusDoc("test", findings=(still,))
-    told = [switching.new_trouble(before, bad, node) for before, node in ((well, "n1"), (well, "n2"), (bad, "n1"))]
+    old = StatusDoc("test", findings=(Finding(still.code, "so it was", "critical", "writes", "n0"),))
+    told = [switching.new_trouble(before, bad, node) for before, node in ((well, "n1"), (well, "n2"), (old, "n1"))]
     assert told == [still.text, "", ""]

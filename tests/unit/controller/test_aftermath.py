@@ -63,7 +63,22 @@ def test_a_master_that_is_evicted_before_its_switchover_leaves_the_node(monkeypa
     assert not history.fail_counts(world.cluster_state.state(node))
 
 
-def test_nor_does_one_whose_leader_has_not_seen_its_start_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_so_does_one_that_is_evicted_in_its_switchover(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = at_rest()
+    (node,) = world.where("db:0")
+    monkeypatch.setattr(world.parts.observations, "node_object", lambda name: {"spec": {"unschedulable": name == node}})
+    world.transitions.reschedule("a cordon")
+    world.after("stop svc")
+    world.advance(0.05)
+    (demotion,) = (op for op in world.executor.in_flight if op.task == "demote")
+    world.failed.add(("db:0", node))
+    world.end(demotion, Ocf.NOT_RUNNING)
+    world.rest()
+    assert (world.violations, world.failed, node in world.where("db:0")) == ([], set(), False)
+    assert not history.fail_counts(world.cluster_state.state(node))
+
+
+def test_an_eviction_is_forgotten_by_a_leader_that_has_not_seen_the_start_end(monkeypatch: pytest.MonkeyPatch) -> None:
     def cordon() -> None:
         monkeypatch.setattr(world.parts.observations, "node_object", lambda n: {"spec": {"unschedulable": n == "n1"}})
 
@@ -169,5 +184,5 @@ def test_nobody_is_promoted_beside_a_master_whose_node_is_in_maintenance() -> No
     (node,) = world.where("db:0")
     world.order("maintenance", node=node, on=True)
     world.rest()
-    assert (world.done, world.violations) == ([], [])
+    assert (world.done, world.violations, world.leader.refusals.waiting) == ([], [], False)
     assert any("writes to db:0 wait while no replica acknowledges" in one.text for one in findings(world))

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 import pytest
 from fixtures.stepped_world import GROUP, SET, Stepped, at_rest
 
+from hamgr.cib.history import set_attributes
 from hamgr.executor.ocf import Ocf
 
 MONITORS = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: block}, {interval: 2s}]}"
@@ -225,3 +226,14 @@ def test_a_restart_of_a_blocked_master_comes_to_rest() -> None:
     world.order("restart", resource="a")
     world.rest()
     assert "stop db:0" not in world.done
+
+
+def test_a_replica_that_has_missed_an_answer_is_not_restarted_out_of_turn() -> None:
+    world = at_rest(SET.replace("clone-max: 2", "clone-max: 3"))
+    world.say("db:2", reads="yes")
+    world.change("set/m", "set/new")
+    world.after("start db:1")
+    world.cluster_state.update(world.where("db:1")[0], lambda state: set_attributes(state, {"state-db:1": "behind"}))
+    world.say("db:2", master="-INFINITY", state="timed out")
+    world.rest()
+    assert "stop db:2" not in world.done
