@@ -203,7 +203,7 @@ def test_a_master_without_a_pod_fails_once(monitored: tuple[ReplicatedMariaDbAge
     """The demotion before its stop was a second failure."""
     agent, ctx = monitored
     ctx = replace(ctx, instance="db")  # its pod has no number, and is not found
-    assert agent.perform("demote", ctx).rc is Ocf.ERR_GENERIC
+    assert agent.perform("demote", ctx).rc is Ocf.NOT_RUNNING
     assert agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"})).rc is Ocf.OK
 
 
