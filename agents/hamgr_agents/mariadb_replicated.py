@@ -555,8 +555,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
             waits = _writes(ctx, _why_stuck(seen), untended=said(error)) if promoted else _writes(ctx, "")
             reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
-            hangs = seen is None and not promoted and ctx.interval_ms and is_silence(error)
-            score = _unpromotable(ctx) if hangs else {}
+            hangs = seen is None and isinstance(error, pymysql.MySQLError | OSError) and is_silence(error)
+            score = _unpromotable(ctx) if hangs and ctx.interval_ms and not promoted else {}
             attributes = {**result.attributes, **_state(ctx, said(error)), **waits, **reads, **score}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
         attributes = dict(_attributes(ctx, self._score(ctx, record, state), state.told, state.reads))
