@@ -45,8 +45,8 @@ def towards_bound(claim: Mapping[str, Any], storage_class: Mapping[str, Any] | N
         return Refuse(f"{told} is being deleted")
     if phase == "Lost":
         return Refuse(f"{told} is Lost: its PersistentVolume {spec.get('volumeName')} is gone, and what was on it")
-    if phase == "Bound" and spec.get("volumeName"):  # between two looks: the start goes on
-        return Await(f"{told} has just been bound", for_node=True)
+    if phase == "Bound" and spec.get("volumeName"):  # between two looks, and maybe for another node
+        return Await(f"{told} has just been bound")
     if spec.get("volumeName"):
         return Await(f"{told} is {phase}: it waits for PersistentVolume {spec['volumeName']}, which it names")
     if not spec.get("storageClassName"):

@@ -78,6 +78,6 @@ def test_a_claim_that_names_its_volume_waits_for_that_one() -> None:
     assert needed == Await("claim shop/data is Pending: it waits for PersistentVolume pv-1, which it names")
 
 
-def test_one_that_was_bound_between_two_looks_holds_up_no_start() -> None:
+def test_one_that_was_bound_between_two_looks_has_its_node_chosen_anew() -> None:
     bound = claim(volumeName="pv-1") | {"status": {"phase": "Bound"}}
-    assert towards_bound(bound, WAITS, "n1") == Await("claim shop/data has just been bound", for_node=True)
+    assert towards_bound(bound, WAITS, "n1") == Await("claim shop/data has just been bound")
