@@ -221,13 +221,7 @@ def _count_failure(state: NodeState, result: Result, start_failure_is_fatal: boo
 def forget_operation(state: NodeState, resource: str, operation: str, interval_ms: int) -> NodeState:
     """A node's state after a recurring operation was cancelled."""
     key = op_key(resource, operation, interval_ms)
-    return _map_history(
-        state,
-        resource,
-        lambda h: replace(
-            h, ops=tuple(op for op in h.ops if (op.operation_key or op.id) != key or "last_failure" in op.id)
-        ),
-    )
+    return _map_history(state, resource, lambda entry: _without_recurring(entry, key))
 
 
 def forget_resource(state: NodeState, resource: str) -> NodeState:
@@ -246,11 +240,10 @@ def clear_failures(state: NodeState, resource: str, operation: str = "", interva
         return not any(name == p or (p.endswith("#") and name.startswith(p)) for p in prefixes)
 
     state = replace(state, attributes={k: v for k, v in state.attributes.items() if kept(k)})
-    failure = f"{resource}_last_failure_0"
 
     def without_failure(history: ResourceHistory) -> ResourceHistory:
         def gone(op: OpRecord) -> bool:
-            return op.id == failure and (not operation or (op.operation, op.interval_ms) == (operation, interval_ms))
+            return op.is_last_failure and (not operation or (op.operation, op.interval_ms) == (operation, interval_ms))
 
         return replace(history, ops=tuple(op for op in history.ops if not gone(op)))
 
@@ -262,11 +255,15 @@ def forget_recurring(state: NodeState) -> NodeState:
     return replace(state, resources=tuple(map(_without_recurring, state.resources)))
 
 
-def _without_recurring(entry: ResourceHistory) -> ResourceHistory:
-    def stays(op: OpRecord) -> bool:
-        return not op.interval_ms or (op is _last_failure(entry) and not _is_taken_back(entry, op))
-
-    return replace(entry, ops=tuple(filter(stays, entry.ops)))
+def _without_recurring(entry: ResourceHistory, key: str = "") -> ResourceHistory:
+    """Without all recurring operations, or that of this key. A failure that still holds stays."""
+    ops = []
+    for op in entry.ops:
+        if not op.interval_ms or key not in ("", op.operation_key or op.id):
+            ops.append(op)
+        elif op.is_last_failure and not _is_taken_back(entry, op):
+            ops.append(replace(op, ended=True))
+    return replace(entry, ops=tuple(ops))
 
 
 def _is_taken_back(entry: ResourceHistory, failure: OpRecord) -> bool:
@@ -344,7 +341,7 @@ def _assumed_running(entry: ResourceHistory) -> ResourceHistory:
     that one has to be demoted before another one is promoted, and a failure of it stays."""
     changes_role = _is_under_way(entry, ("promote", "demote"))
     task, rc = ("monitor", _RUNS_PROMOTED) if changes_role or was_promoted(entry) else ("start", 0)
-    failures = [op for op in entry.ops if rc and _has_failed(entry) and op is _last_failure(entry)]
+    failures = [op for op in entry.ops if rc and _has_failed(entry) and op.is_last_failure]
     last = max(entry.ops, key=lambda op: op.call_id, default=OpRecord("start"))
     key = last.transition_key or "-1:-1:0:hamgr"
     action, transition, _, controller = [*key.split(":", 3), "", "", "", ""][:4]
@@ -468,7 +465,7 @@ def degraded(state: NodeState) -> dict[str, str]:
         for entry in state.resources
         if is_active(entry)
         for op in entry.ops
-        if op.interval_ms and not op.id.endswith("_last_failure_0") and not _was_started_since(entry, op)
+        if op.interval_ms and not op.is_last_failure and not _was_started_since(entry, op)
     )
     return {resource: op.exit_reason for resource, op in current if op.rc in _UNDEGRADED}
 
@@ -500,7 +497,7 @@ def was_found_gone(state: NodeState, resource: str) -> bool:
 
 
 def _last_failure(entry: ResourceHistory) -> OpRecord | None:
-    return next((op for op in entry.ops if op.id == f"{entry.id}_last_failure_0"), None)
+    return next((op for op in entry.ops if op.is_last_failure), None)
 
 
 def fail_counts(state: NodeState) -> dict[str, int]:

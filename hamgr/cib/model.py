@@ -359,6 +359,12 @@ class OpRecord:
     migrate_source: str = ""
     migrate_target: str = ""
     crm_feature_set: str = ""
+    ended: bool = False  # of a recurring operation's failure: the operation runs no more. Pacemaker has no such record
+
+    @property
+    def is_last_failure(self) -> bool:
+        """Whether it is kept beside later results, until the failure is cleaned up."""
+        return self.id.endswith("_last_failure_0")
 
 
 @dataclass(frozen=True, slots=True)

@@ -353,7 +353,7 @@ class RequestHandlers:
         cleaned = []
         for node in nodes:
             state = self._cluster_state.state(node)
-            failed = {h.id for h in state.resources if any(op.id.endswith("_last_failure_0") for op in h.ops)}
+            failed = {h.id for h in state.resources if any(op.is_last_failure for op in h.ops)}
             known = {entry.id for entry in state.resources} if order.everything else failed
             for resource in sorted(known | history.fail_counts(state).keys()):
                 if not order.resource or wanted & {resource, base_of(resource)}:

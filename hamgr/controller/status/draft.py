@@ -189,7 +189,7 @@ def _failed_actions(cib: Cib) -> tuple[FailedAction, ...]:
         for state in cib.node_states
         for resource in state.resources
         for op in resource.ops
-        if op.id.endswith("_last_failure_0") and not _was_only_found(op)
+        if op.is_last_failure and not _was_only_found(op)
     )
 
 

@@ -108,7 +108,7 @@ def _check_history(work: WorkingSet, rsc: Resource, node: Node, history: Resourc
     if start < stop:
         return
     for index, op in enumerate(ops):
-        if index < start:
+        if index < start or op.ended:
             continue
         if op.interval_ms and (rsc.maintenance or node.maintenance):
             _cancel(work, rsc, op, node, "maintenance mode")

@@ -58,7 +58,7 @@ def _failure_blocks(work: WorkingSet, rsc: Resource, node: Node, record: OpRecor
             continue
         for entry in (record,) if record is not None else history.ops:
             same = entry.operation == op.name and entry.interval_ms == op.interval_ms
-            if same and (entry.id.endswith("_last_failure_0") or target_rc(entry) != entry.rc):
+            if same and (entry.is_last_failure or target_rc(entry) != entry.rc):
                 return True
     return False
 

@@ -127,6 +127,6 @@ def _recurring_in_history(work: WorkingSet, rsc: Resource, node: Node, ops: list
     if not node.online or start < stop:
         return
     for index, op in enumerate(ops):
-        if index >= start and op.interval_ms and op.op_status != PENDING:
+        if index >= start and op.interval_ms and op.op_status != PENDING and not op.ended:
             key = operations.op_key(rsc.id, op.operation, op.interval_ms)
             resource_actions.make(work, rsc, key, op.operation, node, True, op.interval_ms)

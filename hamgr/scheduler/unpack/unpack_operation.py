@@ -139,7 +139,7 @@ def _check_expiry(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> 
     if op.op_status == EXEC_NOT_INSTALLED:
         # No time that passes installs anything.
         return False
-    last_failure = op.id.endswith("_last_failure_0")
+    last_failure = op.is_last_failure
     timeout = rsc.failure_timeout_ms // 1000
     if timeout <= 0 and not last_failure:
         return False

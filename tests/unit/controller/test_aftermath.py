@@ -25,6 +25,50 @@ def findings(world: Stepped) -> tuple[Finding, ...]:
     return published_by(reporter_of(world, SimpleNamespace(token=SimpleNamespace(revision=7), node="n1"))).findings
 
 
+IGNORED = GROUP.replace("5s}}", "5s}, operations: {monitor: [{interval: 2s, on-fail: ignore}]}}")
+UNMANAGED = GROUP.replace("group: a\n", "group: a\n    meta: {is-managed: false}\n")
+
+
+def end_the_monitors(world: Stepped, by: str) -> None:
+    if by == "maintenance":
+        world.order("maintenance", on=True)
+        world.rest()
+        assert not world.executor.recurring()
+        world.order("maintenance", on=False)
+    else:
+        world.leave(by)
+    world.rest()
+
+
+@pytest.mark.parametrize("by", ["leader", "maintenance"])
+@pytest.mark.parametrize("text", [IGNORED, UNMANAGED], ids=["ignored", "unmanaged"])
+def test_a_monitor_whose_failure_nobody_repairs_is_begun_again(text: str, by: str) -> None:
+    world = at_rest(GROUP)
+    world.apply(text)
+    world.rest()
+    world.fail("db", Ocf.ERR_GENERIC)
+    world.rest()
+    end_the_monitors(world, by)
+    assert sorted(op.name for op in world.executor.recurring()) == ["db", "disk", "svc"]
+    world.apply(text.replace("false", "true"))
+    world.rest()
+    assert world.done == []  # the monitor has found it well again
+
+
+@pytest.mark.parametrize("by", ["leader", "maintenance"])
+def test_what_has_come_round_while_it_was_not_managed_is_not_restarted_later(by: str) -> None:
+    world = at_rest(GROUP)
+    world.apply(UNMANAGED)
+    world.rest()
+    world.fail("db", Ocf.ERR_GENERIC)
+    world.say("db")
+    world.rest()
+    world.apply(GROUP)
+    world.rest()
+    end_the_monitors(world, by)
+    assert world.done == []
+
+
 @pytest.mark.parametrize(
     ("cordoned", "failures", "left"),
     [
