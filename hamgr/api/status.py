@@ -198,6 +198,7 @@ class TicketStatus:
 
 
 WARNING, CRITICAL = "warning", "critical"
+RESOURCE_DEGRADED = "resource-degraded"  # the code of a finding
 
 
 @dataclass(frozen=True, slots=True)

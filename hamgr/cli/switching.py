@@ -11,7 +11,7 @@ import click
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switched, Switchover
-from hamgr.api.status import StatusDoc
+from hamgr.api.status import RESOURCE_DEGRADED, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
@@ -23,7 +23,6 @@ from hamgr.store.store import Store
 _LOOK_S = 0.1
 _GRACE_S = 5.0  # beyond the order's own time, until the leader has told what became of it
 _WHOLE_S = 1.0
-_DEGRADED = "resource-degraded"
 _TELLING = ("stop", "demote", "promote", "start")
 
 
@@ -52,7 +51,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
             told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
             raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
         time.sleep(_LOOK_S)
-    if trouble := new_trouble(before, _status(store), answer.node):
+    if trouble := new_trouble(before, _status(store), answer):
         raise CommandError(f"{answer.instance} on {answer.node} is promoted, but {trouble}", Exit.ERROR)
     if output == TEXT:
         away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
@@ -68,11 +67,13 @@ def _status(store: Store) -> StatusDoc:
         return StatusDoc("")
 
 
-def new_trouble(before: StatusDoc, now: StatusDoc, node: str) -> str:
-    """What is degraded on a node and was not, a Service whose endpoints stand still, say; empty: nothing."""
-    known = {one.resource for one in before.findings if one.code == _DEGRADED}  # on whatever node
-    found = (one for one in now.findings if (one.code, one.node) == (_DEGRADED, node) and one.resource not in known)
-    return "; ".join(one.text for one in found)
+def new_trouble(before: StatusDoc, now: StatusDoc, order: Switched) -> str:
+    """What is degraded and was not, of the new master and of what has come to its node with the role: a Service whose
+    endpoints stand still, say. Empty: nothing."""
+    others = {leaf.id for leaf in before.leaves() if order.node in leaf.nodes} - {order.instance}
+    others |= {one.resource for one in before.findings if one.code == RESOURCE_DEGRADED}  # on whatever node
+    there = (one for one in now.findings if (one.code, one.node) == (RESOURCE_DEGRADED, order.node))
+    return "; ".join(one.text for one in there if one.resource not in others)
 
 
 def not_in_step(before: StatusDoc, now: StatusDoc, resource: str) -> str:

@@ -31,7 +31,7 @@ from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
-from hamgr.controller.transition.staying import none_beside_a_blocked_one, staying
+from hamgr.controller.transition.staying import no_second_master, staying
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
@@ -188,7 +188,7 @@ class Scheduling:
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
         is_held = chosen is not transition  # the end of a maintenance is news by itself
-        chosen, blocked = none_beside_a_blocked_one(told, chosen, sets, self._schedule, self._cluster.in_maintenance)
+        chosen, blocked = no_second_master(told, chosen, sets, self._schedule, self._cluster.in_maintenance)
         why += stays + blocked
         if is_held or blocked:
             self._refusals.look_again()

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 from hamgr.api.status import (
     CRITICAL,
+    RESOURCE_DEGRADED,
     Ban,
     FailCount,
     FailedAction,
@@ -33,7 +34,7 @@ from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_RESOURCE, POD, home_of, instance_of
-from hamgr.kube.pods import is_parked, node_of
+from hamgr.kube.pods import is_parked, is_terminating, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -114,7 +115,9 @@ class Draft:
             return (), ()
         listed = cache.list(POD, labels={LABEL_RESOURCE: base_of(rsc.id)})
         parked = [pod for pod in listed if instance_of(pod) == rsc.id and is_parked(pod) and home_of(pod) in self.homes]
-        nodes = {node_of(pod): is_warm(pod, cache, self.host(node_of(pod))) for pod in parked}
+        nodes = {
+            node_of(pod): is_warm(pod, cache, self.host(node_of(pod))) for pod in parked if not is_terminating(pod)
+        }
         warm = tuple(node for node, is_ready in nodes.items() if is_ready)
         return warm, tuple(node for node, is_ready in nodes.items() if not is_ready)
 
@@ -144,7 +147,7 @@ def _degraded(cib: Cib) -> Iterator[Finding]:
         for resource, why in history.degraded(state).items():
             how = "does not serve" if state.attributes.get(f"{AILING}{resource}") else "serves, but not as it should"
             text = f"{resource} on {state.name} {how}: {why}"
-            yield Finding("resource-degraded", text, CRITICAL, resource, state.name)
+            yield Finding(RESOURCE_DEGRADED, text, CRITICAL, resource, state.name)
 
 
 def _role(rsc: Resource) -> int:

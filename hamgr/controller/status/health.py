@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 
 from hamgr.api.status import (
     CRITICAL,
+    RESOURCE_DEGRADED,
     Ban,
     FailedAction,
     Finding,
@@ -211,7 +212,7 @@ def _unwatched_masters(doc: StatusDoc, node: str = "") -> str:
 def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
     """What agents have said of the instances that run."""
     attributes = {node.name: node.attributes for node in doc.nodes}
-    degraded = {(one.resource, one.node) for one in doc.findings if one.code == "resource-degraded"}  # that says it
+    degraded = {(one.resource, one.node) for one in doc.findings if one.code == RESOURCE_DEGRADED}  # that says it
     for leaf in doc.leaves():
         for node in leaf.nodes:
             said = attributes.get(node, {})
@@ -315,7 +316,7 @@ def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> 
         yield _unpromoted(resource, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
-            yield from _of_what_runs(leaf, insight)
+            yield from _of_what_runs(leaf, doc, insight)
     yield from _of_stranded(resource, insight, doc.bans)
     yield from _left_alone(resource, doc)
 
@@ -329,7 +330,7 @@ def _being_probed(top: ResourceStatus) -> Lasting:
 def _of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     """What was taken out of the cluster file and still runs, or has a disk: as long as it is there, all is not done."""
     for leaf in primitives(resource):
-        found = list(_of_what_runs(leaf, insight))
+        found = list(_of_what_runs(leaf, doc, insight))
         if not found and leaf.nodes:
             then = "it is to be stopped" if leaf.managed else "it is left alone"
             text = f"{leaf.id} is not in the cluster file any more and still on {', '.join(leaf.nodes)}: {then}"
@@ -515,7 +516,7 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
         yield Finding("no-failover", text, resource=top.id, node=node)
 
 
-def _of_what_runs(leaf: ResourceStatus, insight: Insight) -> Iterator[Finding | Lasting]:
+def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     where = ", ".join(leaf.nodes)
     if leaf.blocked:
         text = (
@@ -523,9 +524,7 @@ def _of_what_runs(leaf: ResourceStatus, insight: Insight) -> Iterator[Finding | 
         )
         yield Finding("resource-blocked", f"{text}; mend it, then `hamgr cleanup {leaf.id}`", CRITICAL, leaf.id, where)
     elif leaf.failed:
-        left = (
-            "it is not managed; `hamgr manage` lets hamgr recover it" if not leaf.managed else "it is being recovered"
-        )
+        left = "it is being recovered" if leaf.managed else _why_left_failed(leaf, doc)
         found = Finding("resource-failed", f"{leaf.id} has failed on {where}: {left}", CRITICAL, leaf.id, where)
         is_cared_for = leaf.managed or leaf.id in insight.under_way or insight.deciding
         yield Lasting(found, until_then=replace(found, severity="warning")) if is_cared_for else found
@@ -549,6 +548,18 @@ def _of_what_runs(leaf: ResourceStatus, insight: Insight) -> Iterator[Finding | 
             ),
             after_s=PARKING_S,
         )
+
+
+def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:
+    """Why a resource is not managed, and what ends that."""
+    nodes = [node.name for node in doc.nodes if node.maintenance and node.name in leaf.nodes]
+    if doc.maintenance:
+        return "the cluster is in maintenance; `hamgr maintenance off` lets hamgr recover it"
+    if nodes:
+        return f"{nodes[0]} is in maintenance; `hamgr maintenance off {nodes[0]}` lets hamgr recover it"
+    if leaf.maintenance:
+        return "it is in maintenance; hamgr recovers it once the cluster file says so no more"
+    return f"it is not managed; `hamgr manage {base_of(leaf.id)}` lets hamgr recover it"
 
 
 def _left_alone(resource: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:

@@ -60,7 +60,7 @@ def staying(
     return cib, transition, tuple(told)
 
 
-def none_beside_a_blocked_one(
+def no_second_master(
     cib: Cib,
     transition: Transition,
     sets: Iterable[Sequence[Peer]],

@@ -113,5 +113,7 @@ def test_a_switchover_has_not_succeeded_while_no_client_gets_there() -> None:
     still = Finding("resource-degraded", "writes on n1 does not serve", "critical", "writes", "n1")
     well, bad = StatusDoc("test"), StatusDoc("test", findings=(still,))
     old = StatusDoc("test", findings=(Finding(still.code, "so it was", "critical", "writes", "n0"),))
-    told = [switching.new_trouble(before, bad, node) for before, node in ((well, "n1"), (well, "n2"), (old, "n1"))]
-    assert told == [still.text, "", ""]
+    unrelated = StatusDoc("test", resources=(ResourceStatus("writes", nodes=("n1",)),))
+    cases = ((well, "n1"), (well, "n2"), (old, "n1"), (unrelated, "n1"))
+    told = [switching.new_trouble(before, bad, Switched("db:1", node, "db:0")) for before, node in cases]
+    assert told == [still.text, "", "", ""]

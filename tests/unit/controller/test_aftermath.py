@@ -70,6 +70,25 @@ def test_what_has_come_round_while_it_was_not_managed_is_not_restarted_later(by:
 
 
 @pytest.mark.parametrize(
+    ("kind", "body", "advice"),
+    [
+        ("maintenance", {"on": True}, "`hamgr maintenance off`"),
+        ("maintenance", {"on": True, "node": "n1"}, "`hamgr maintenance off n1`"),
+        ("managed", {"on": False, "resource": "db"}, "`hamgr manage db`"),
+    ],
+)
+def test_of_a_failure_that_is_left_alone_the_status_says_what_ends_that(
+    kind: str, body: dict[str, object], advice: str
+) -> None:
+    world = at_rest(PREFERS_N1)
+    world.order(kind, **body)
+    world.fail("db", Ocf.ERR_GENERIC)
+    world.rest()
+    (text,) = (found.text for found in findings(world) if found.code == "resource-failed")
+    assert advice in text
+
+
+@pytest.mark.parametrize(
     ("cordoned", "failures", "left"),
     [
         (True, [Ocf.NOT_RUNNING], 0),
