@@ -33,8 +33,8 @@ from hamgr.executor.ocf import rc_text, status_text
 from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import LABEL_RESOURCE, POD, home_of, instance_of
-from hamgr.kube.pods import is_parked, is_terminating, node_of
+from hamgr.kube.objects import LABEL_RESOURCE, POD, home_of, instance_of, is_terminating
+from hamgr.kube.pods import is_parked, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet

@@ -65,7 +65,8 @@ def turn(
     if promoted is None and promotes:
         able = frozenset(peer.number for peer in running if peer.score > 0 or _is_relied_on(peer)) & restarting
         # Who was demoted to be restarted is still the best one by its score, and would only have to be demoted again.
-        renewed = not refused and any(peer.number not in restarting and _is_relied_on(peer) for peer in running)
+        heirs = (peer for peer in running if peer.number not in restarting and peer.score > 0)
+        renewed = not refused and any(map(_is_relied_on, heirs))
         leaves = promotes if renewed and number_of(promotes) in able else ""
         return Turn(able, leaves, "an instance is promoted before others are restarted" if able else "")
     if len(running) < 2 and not missing:
@@ -73,14 +74,16 @@ def turn(
     if promoted is not None and promoted.untended:  # nobody would follow again
         why = f"no instance is restarted until hamgr can look after {promoted.instance}"
         return Turn(frozenset(restarting), why=why)
-    replicas = sorted(peer.number for peer in running if peer.role == UNPROMOTED)
+    replicas = {peer.number for peer in running if peer.role == UNPROMOTED}
     behind = {peer.number for peer in running if peer.role == UNPROMOTED and not _is_relied_on(peer)} | set(missing)
-    first = min((n for n in replicas if n in restarting), key=lambda n: (n not in behind, n), default=None)
+    silent = {peer.number for peer in running if peer.role == UNPROMOTED and peer.score <= 0}
+    first = min(restarting & replicas, key=lambda n: (n not in behind, n not in silent, n), default=None)
     if first in behind:
         return Turn(frozenset(restarting) - {first})
     # One that has just been restarted serves reads before it acknowledges anything: writes would wait without the next.
     renewed_ones = (peer for peer in running if peer.role == UNPROMOTED and peer.number not in restarting)
     behind |= {peer.number for peer in renewed_ones if not is_in_step(peer.instance, peer.attributes)}
+    behind |= silent - restarting
     if behind:
         told = ", ".join(dict.fromkeys(peer.instance for peer in known if peer.number in behind))
         return Turn(frozenset(restarting), why=f"{told} must follow again before the next instance is restarted")

@@ -291,6 +291,13 @@ def test_who_is_out_of_step_is_restarted_whatever_the_others_do() -> None:
     assert turn({2}, (peer(0, PROMOTED), stale, peer(2))).kept == {2}
 
 
+def test_a_replica_that_hangs_is_neither_the_next_master_nor_the_last_to_acknowledge() -> None:
+    hangs = dataclasses.replace(peer(2), attributes={"master-db:2": "-INFINITY", "reads-db:2": "yes"})
+    assert turn({0}, (peer(0), hangs), promotes="db:0").leaves == ""
+    assert turn({0, 1, 2}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
+    assert turn({0, 1}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
+
+
 def test_one_that_should_run_and_does_not_keeps_the_others_from_being_restarted() -> None:
     gone = Peer("db:1", 1)
     for peers in ((peer(0, PROMOTED), gone), (peer(0, PROMOTED), gone, peer(2))):
