@@ -59,14 +59,16 @@ def why_it_may_start(ctx: ActionContext) -> str:
     return "" if let_go else f"the kubelet of {ctx.node} has not let go of UID {uid_of(last)} yet"
 
 
-def why_it_may_write(ctx: ActionContext, pod: Obj | None) -> str:
+def why_it_may_write(ctx: ActionContext, pod: Obj | None, *, is_master: bool) -> str:
     """Of a pod that ran here and is being deleted, or has no object any more (None): why it may still write what no
-    disk's detach tells of."""
+    disk's detach tells of. is_master: of a set. Its successor has another disk, and waits for no detach."""
     last = pod or access(ctx).cache.last_seen(POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
     if last is None or not is_ours(last, ctx.cluster, ctx.name) or not has_run(last):
         return ""
     if has_ended(last) or (pod is None and _end_was_seen(ctx)):
         return ""
+    if is_master:
+        return why_not_departed(ctx, last) if pod is None else "it is the master, and may still take writes"
     disks, silent = _volumes_left(ctx, last)
     silent += [disk.pv for disk in disks if not attach_required(access(ctx).kube, disk.driver)]
     if not silent:

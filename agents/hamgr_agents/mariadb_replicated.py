@@ -422,8 +422,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
             if _role(ctx) == PROMOTED:
                 return replace(result, rc=result.rc.promoted)
-            is_down = result.attributes.get(f"{AILING}{ctx.name}")
-            return replace(result, attributes={**result.attributes, **(_unpromotable(ctx) if is_down else {})})
+            why_down = result.attributes.get(f"{AILING}{ctx.name}")
+            unfit = {**_unpromotable(ctx), **self._no_reads(ctx, why_down)} if why_down else {}
+            return replace(result, attributes={**result.attributes, **unfit})
         tended = self._tended(ctx, replace(result, rc=Ocf.OK), probes=not ctx.interval_ms)
         if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
             # No row is written to a replica, and of a master that nobody tends more than that is said.
@@ -432,6 +433,12 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return tended
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
         return replace(tended, rc=rc, reason=result.reason)
+
+    def is_master(self, ctx: ActionContext) -> bool:
+        try:
+            return from_json(ctx.record.read()).master == (ctx.number or 0)
+        except ValueError:  # nobody is promoted then
+            return False
 
     def is_stuck(self, ctx: ActionContext, session: Session, pod: Obj) -> bool:
         """Also a replica whose receiving thread waits for its disk: that keeps it from answering this."""
@@ -549,7 +556,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         except SetBack as error:  # in its pod: while it has the role, no order and no replica could take that
             return replace(result, rc=Ocf.FAILED_PROMOTED, reason=str(error))
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
-            if probes and seen is None and _is_master_on_record(ctx):
+            if probes and seen is None and self.is_master(ctx):
                 # After a refresh nothing else says so, and its clients would be cut off.
                 promoted, result = True, replace(result, attributes=promotion_score(ctx.instance, _MASTER))
             rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
@@ -835,13 +842,6 @@ def _has_begun(ctx: ActionContext) -> bool:
         return bool(ctx.record.read())
     except ValueError:
         return True
-
-
-def _is_master_on_record(ctx: ActionContext) -> bool:
-    try:
-        return from_json(ctx.record.read()).master == (ctx.number or 0)
-    except ValueError:
-        return False
 
 
 def _has_had(value: Mapping[str, Any], number: int, disk: str) -> bool:

@@ -568,7 +568,8 @@ class PodAgent(Agent):
         if pod is not None and is_unbound(pod):
             pod = None
         judged = judge_pod(pod)
-        if not ctx.interval_ms and (pod is None or is_terminating(pod)) and (held := why_it_may_write(ctx, pod)):
+        is_deleted = pod is None or is_terminating(pod)
+        if not ctx.interval_ms and is_deleted and (held := why_it_may_write(ctx, pod, is_master=self.is_master(ctx))):
             state = f"was {_UNCONFIRMED}" if pod is None else "is still being stopped"
             return ActionResult(Ocf.ERR_GENERIC, f"pod {pod_name(ctx.name, ctx.node)} {state}: {held}")
         if pod is None or judged.state in (PodState.TERMINATING, PodState.ENDED, PodState.PARKED):
@@ -587,6 +588,11 @@ class PodAgent(Agent):
         if result.rc not in RUNS or (is_up and not answer.trouble):
             attributes[f"{AILING}{ctx.name}"] = None
         return replace(result, attributes={**attributes, **result.attributes})
+
+    def is_master(self, ctx: ActionContext) -> bool:
+        """For agents of sets: whether this instance is the master on record."""
+        del ctx
+        return False
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""
