@@ -465,7 +465,7 @@ def degraded(state: NodeState) -> dict[str, str]:
         for entry in state.resources
         if is_active(entry)
         for op in entry.ops
-        if op.interval_ms and not op.is_last_failure and not _was_started_since(entry, op)
+        if op.interval_ms and not op.is_last_failure and not was_started_since(entry, op)
     )
     return {resource: op.exit_reason for resource, op in current if op.rc in _UNDEGRADED}
 
@@ -475,7 +475,8 @@ def is_degraded(state: NodeState, resource: str) -> bool:
     return bool(degraded(replace(state, resources=tuple(h for h in state.resources if h.id == resource))))
 
 
-def _was_started_since(entry: ResourceHistory, monitor: OpRecord) -> bool:
+def was_started_since(entry: ResourceHistory, monitor: OpRecord) -> bool:
+    """Whether a start is on record that is later than this result of a monitor."""
     return any(op.operation == "start" and op.call_id > monitor.call_id for op in entry.ops)
 
 

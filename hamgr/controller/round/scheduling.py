@@ -9,7 +9,7 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib
+from hamgr.cib.model import Cib, ResourceHistory
 from hamgr.controller.apart import NotYet
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP, MembershipState
@@ -174,7 +174,18 @@ class Scheduling:
         """Have each member without roles on record in the role of its group."""
         configured, next_id = self._cluster.configured, self._cluster_state.next_call_id
         for node in self._cluster_state.memberships:
+            before = self._cluster_state.state(node)
             self._cluster_state.update(node, lambda state: followed(state, configured, self._parts.agents, next_id))
+            for old, new in zip(before.resources, self._cluster_state.state(node).resources, strict=True):
+                if new is not old:
+                    self._end_former_monitors(node, new)
+
+    def _end_former_monitors(self, node: str, entry: ResourceHistory) -> None:
+        """The scheduler takes those from before a change of the role for ended, and would never cancel them."""
+        begun = {(each.entry, each.node, each.interval_ms) for each in self._transitions.left_operations}
+        for op in entry.ops:
+            if op.interval_ms and history.was_started_since(entry, op) and (entry.id, node, op.interval_ms) not in begun:
+                self._parts.executor.cancel_recurring(entry.id, op.operation, op.interval_ms, node)
 
     def _one_at_a_time(self, cib: Cib, transition: Transition) -> Transition:
         """A changed definition reaches the instances of a replicated set one after the other, and its role moves

@@ -139,6 +139,31 @@ def in_turn(
         )
         for name, numbers in restarting.items()
     }
+    told, chosen = _by_turns(cib, transition, configured, turns, schedule)
+    for name, one in turns.items():
+        due = restarting[name] | ended[configured.clones[name]]
+        if one.leaves and not _hands_over(chosen, peers[name], due):
+            turns[name] = Turn(one.kept - {number_of(one.leaves)})
+            told, chosen = _by_turns(cib, transition, configured, turns, schedule)
+    return told, chosen, tuple(one.why for one in turns.values() if one.why and one.kept)
+
+
+def _hands_over(transition: Transition, peers: Collection[Peer], due: Collection[int]) -> bool:
+    """Whether an instance is promoted, and none is stopped for that. Constraints may keep the role from all others, or
+    have instances change places for it: then the master is restarted where it is. due: stopped in any case."""
+    done = {(action.task, action.resource) for action in transition.actions}
+    is_promoted = any(("promote", peer.instance) in done for peer in peers)
+    return is_promoted and not any(("stop", peer.instance) in done for peer in peers if peer.number not in due)
+
+
+def _by_turns(
+    cib: Cib,
+    transition: Transition,
+    configured: Configured,
+    turns: Mapping[str, Turn],
+    schedule: Callable[[Cib], Transition],
+) -> tuple[Cib, Transition]:
+    """What the scheduler is told for these turns, and its answer; as they are where nothing is kept back."""
     kept = {
         member
         for name, one in turns.items()
@@ -146,13 +171,13 @@ def in_turn(
         for member in _together(configured, f"{name}:{number}")
     }
     if not kept:
-        return cib, transition, ()
+        return cib, transition
     held = tuple(_as_restarted(state, kept, transition.actions) for state in cib.node_states)
     for leaves in (one.leaves for one in turns.values() if one.leaves):  # another one may be on the same node
         unfit = promotion_score(leaves, -INFINITY)
         held = tuple(history.set_attributes(state, unfit) for state in held)
     told = replace(cib, node_states=held)
-    return told, schedule(told), tuple(one.why for one in turns.values() if one.why)
+    return told, schedule(told)
 
 
 def _telling(configured: Configured, clone: str, peers_of: Callable[[str], Iterable[Peer]]) -> str:
