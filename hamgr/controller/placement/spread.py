@@ -3,6 +3,7 @@
 Instances with disks of their own belong on different nodes, or one crash takes several copies of the data. But while
 nodes are down, the disk of a lost instance may be the one with the most recent data, and has to be brought up beside
 another. So clone-node-max follows the nodes that there are; when they come back, the instances part again.
+Nor do they change places: see `NO_SHUFFLE`.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import PLACEHOLDER, base_of
+from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of
 from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Resource
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
@@ -45,7 +46,7 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
     meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
     most = max(needed, int(told) if told.isdigit() else 1)
-    return replace(clone, meta=(NvSet((("clone-node-max", str(most)),), ours, INFINITY), *meta))
+    return replace(clone, meta=(NvSet((("clone-node-max", str(most)), (NO_SHUFFLE, "true")), ours, INFINITY), *meta))
 
 
 def _has_own_disks(resource: Resource) -> bool:

@@ -183,8 +183,8 @@ class Scheduling:
     def _end_former_monitors(self, node: str, entry: ResourceHistory) -> None:
         """The scheduler takes those from before a change of the role for ended, and would never cancel them."""
         begun = {(each.entry, each.node, each.interval_ms) for each in self._transitions.left_operations}
-        for op in entry.ops:
-            if op.interval_ms and history.was_started_since(entry, op) and (entry.id, node, op.interval_ms) not in begun:
+        for op in (each for each in entry.ops if each.interval_ms and not each.is_last_failure):
+            if history.was_started_since(entry, op) and (entry.id, node, op.interval_ms) not in begun:
                 self._parts.executor.cancel_recurring(entry.id, op.operation, op.interval_ms, node)
 
     def _one_at_a_time(self, cib: Cib, transition: Transition) -> Transition:

@@ -5,6 +5,8 @@ What `clones`, `bundles` and `promotion` have in common, of "Clones" and "Bundle
 
 from __future__ import annotations
 
+from hamgr.cib.booleans import is_true
+from hamgr.cib.instances import NO_SHUFFLE
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
@@ -92,7 +94,9 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
     counts: dict[Node, int] = {}  # instances assigned to each node
     available = sum(1 for node in rsc.allowed if node.is_available())
     optimal = max(1, maximum // available) if available else 1
-    assigned = 0
+    if is_true(rsc.meta.get(NO_SHUFFLE)):
+        _keep_places(work, rsc, children, counts, optimal, maximum < available, per_host)
+    assigned = sum(counts.values())
     for child in children:
         if assigned >= maximum:
             break
@@ -114,6 +118,45 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
             node_scores.ban_everywhere(work, child, "clone-max")
         elif _assign_instance(work, rsc, child, None, counts, maximum < available, per_host):
             assigned += 1
+
+
+def _keep_places(
+    work: WorkingSet,
+    clone: Resource,
+    children: list[Resource],
+    counts: dict[Node, int],
+    optimal: int,
+    all_colocations: bool,
+    per_host: int,
+) -> None:
+    """Assign the instances that may stay, none to the node of another. A better node that is free goes to the last of
+    them that wants it: the first is the promoted one, and its successor would be the first in turn."""
+    staying: dict[Resource, Node] = {}
+    for child in children:
+        node = _may_stay(child)
+        if node is not None and list(staying.values()).count(node) < optimal:
+            staying[child] = node
+    for child, node in reversed(staying.items()):
+        if child.failed:
+            continue
+        for other in staying.values():
+            if other is not node:
+                _ban_instance(child, other)
+                if work.explain:
+                    work.because("clone-node-max", child, other, score=-INFINITY)
+        if not _assign_instance(work, clone, child, node, counts, all_colocations, per_host):
+            if child.placing.provisional:  # a primitive that has a better node
+                _assign_instance(work, clone, child, None, counts, all_colocations, per_host)
+            elif child.assigned_to is not None:  # a group has gone there, which Pacemaker does not count
+                counts[child.assigned_to] = counts.get(child.assigned_to, 0) + 1
+
+
+def _may_stay(instance: Resource) -> Node | None:
+    """The node that an instance is active on, unless something of it has to leave."""
+    node = next(iter(instance.running_on), None)
+    if node is None or instance.orphan or not node.is_available():
+        return None
+    return node if all(part.allowed.get(node, -INFINITY) >= 0 for part in instance.leaves()) else None
 
 
 def _ban_instance(rsc: Resource, node: Node) -> None:
