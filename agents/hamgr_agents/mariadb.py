@@ -22,7 +22,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.metadata import Capabilities, Metadata, Parameter
 from hamgr.executor.sets import UNSAFE
 from hamgr.kube.errors import KubeError, Unavailable
-from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of
+from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import address_of, grace_of
 from hamgr_agents.durability import SETTINGS, risks
 from hamgr_agents.monitoring import Answer, sick_disk
@@ -188,6 +188,10 @@ class MariaDbAgent(PodAgent):
         if not in_vain and address_of(pod) and not is_terminating(pod):  # one that ends in good order is silent, too
             in_vain = self._will_hardly_end(ctx, pod)
         return min(grace_of(pod), _IN_VAIN_S) if in_vain else grace_of(pod)
+
+    def waits_for_its_disk(self, ctx: ActionContext, pod: Obj) -> bool:
+        """For as long as a row may take. A server that shuts down, after an eviction say, can be asked no more."""
+        return ctx.flag("write_probe") and ctx.blocked_s(ctx.node, uid_of(pod)) >= max(ctx.seconds("write_timeout"), 1)
 
     def _will_hardly_end(self, ctx: ActionContext, pod: Obj) -> bool:
         import pymysql

@@ -114,6 +114,7 @@ _ASK_AGAIN_S = 0.2  # an application that is starting
 _ASK_NODE_S = 0.25  # what is left of a pod without an object: the answer causes no event here
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _HUNG_S = 3.0  # a pod that hangs has so long to end all the same
+_SLOW_S = 1.5  # of an end that takes so long the hamgrd on its node is asked why
 _KILLED_S = 10.0  # from a SIGKILL until a kubelet has told of the end, also of a process with much memory
 _AFTER_GRACE_S = 15.0  # of a stop's time, for a SIGKILL and the kubelet's word on it
 _UNCONFIRMED = "removed without its kubelet's confirmation"
@@ -653,6 +654,8 @@ class PodAgent(Agent):
         def hangs(pod: Obj) -> bool:
             """On a disk that hangs not even SIGKILL ends it. While the API server was away no kubelet could tell."""
             uid, hung = uid_of(pod), self._patience.hung(ctx)
+            if ctx.clock() - told_at.get(uid, inf) >= _SLOW_S and self.waits_for_its_disk(ctx, pod):
+                return True
             if uid != hung and may_be_late(ctx, pod):
                 return False
             since, bound_s = (told_at, _HUNG_S) if uid == hung else (killed_at, _KILLED_S)
@@ -690,6 +693,11 @@ class PodAgent(Agent):
         Then a pod that somebody else has deleted gets less as well."""
         del ctx
         return grace_of(pod)
+
+    def waits_for_its_disk(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Of a pod that is slow to end, for agents that know when a disk counts as hung."""
+        del ctx, pod
+        return False
 
     def _why_no_end(self, ctx: ActionContext, pod: Obj, hangs: bool) -> str:
         """Why it is no use to wait for a pod's end: the stop fails then, and its node is fenced. Empty: it may come."""

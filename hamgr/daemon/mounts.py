@@ -5,6 +5,8 @@ whose object was removed by force it reports nothing at all. The answer
 allows a disk to be detached, so it must not be older than the question: each question has a key of its own
 (``asks/NODE/ID``), the answer (``answers/ID``) refers to it and is renewed whenever it changes, and both vanish with
 the asker's lease. A daemon that hangs gives no answer, which proves nothing and costs only time.
+
+In the same way it is asked whether a pod that does not end waits for its disk.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ from typing import Any, TypeAlias
 import structlog
 
 from hamgr.batching import BatchedReads
+from hamgr.daemon.blocked import Blocked
 from hamgr.daemon.selffence.find import processes_of
 from hamgr.kube.mounts import mounts_of, mounts_of_pod
 from hamgr.kube.volumes import Volume
@@ -38,6 +41,7 @@ UNMOUNT_S = 0.5  # for which a first "still mounted" is not the last word: a kub
 _GIVEN_UP_S = 5.0  # who still waits for an answer looks more often
 _POLL_S = 0.01
 _LOOK_FOR_PROCESSES_S = 0.5  # it takes a look at each process of the machine
+_LOOK_AT_THREADS_S = 1.0
 _ALWAYS_BY = ("cgroup", "environment")
 _CHECK_S = 0.05  # while somebody waits; the kernel's notice comes sooner, a plain file (sandbox) gives none
 
@@ -51,7 +55,14 @@ class PodRemains:
     uid: str
 
 
-Subject: TypeAlias = Volume | PodRemains
+@dataclass(frozen=True, slots=True)
+class PodBlocked:
+    """For how long the processes of a pod have waited in the kernel."""
+
+    uid: str
+
+
+Subject: TypeAlias = Volume | PodRemains | PodBlocked
 
 
 # --- the leader's side -------------------------------------------------------------------------------------------
@@ -96,6 +107,18 @@ class MountQuestions:
         """
         return self._let_go(node, PodRemains(pod_uid))
 
+    def blocked_s(self, node: str, pod_uid: str) -> float:
+        """Seconds for which the pod's processes have waited in the kernel and not got on, since this was first asked;
+        0 where they do not, or nobody has answered (yet). Never raises."""
+        if not self._answers(node):
+            return 0.0
+        try:
+            seconds = self._told(self._question(node, PodBlocked(pod_uid))[0], "blocked_s")
+        except StoreError as error:
+            log.info("mount_question_unanswered", node=node, subject=pod_uid, error=str(error))
+            return 0.0
+        return seconds if isinstance(seconds, int) else 0.0
+
     def _let_go(self, node: str, subject: Subject) -> bool | None:
         if not self._answers(node):
             return None
@@ -128,9 +151,12 @@ class MountQuestions:
         return question, True
 
     def _answer(self, question: _Question) -> bool | None:
-        answer = self._reads.read(ANSWERS, self._read_answers).value(ANSWERS + question.id)
-        held = answer.get("mounted") if isinstance(answer, dict) else None
+        held = self._told(question, "mounted")
         return held if isinstance(held, bool) else None
+
+    def _told(self, question: _Question, name: str) -> Json:
+        answer = self._reads.read(ANSWERS, self._read_answers).value(ANSWERS + question.id)
+        return answer.get(name) if isinstance(answer, dict) else None
 
     def _read_answers(self) -> Snapshot:
         """For all who wait: were each to look for himself, the control loop would hardly get its turn."""
@@ -154,9 +180,10 @@ class MountQuestions:
 class _Asked:
     subject: Subject
     lease: int
-    said: bool | None = None
+    said: int | None = None  # whether it is held, or seconds
     due: float = 0.0  # when it is worth another look
     table: str = ""  # the mounts by which that was said
+    threads: Blocked | None = None
 
 
 class MountReporter:
@@ -268,9 +295,9 @@ class MountReporter:
             )
             if is_known or time.monotonic() < question.due:
                 continue
-            held = self._is_held(question, mountinfo)
-            if held != question.said:
-                self._say(identity, question, held)
+            name, found = self._look(question, mountinfo)
+            if found != question.said:
+                self._say(identity, question, name, found)
             question.table = mountinfo
 
     def _answer_others(self) -> None:
@@ -286,15 +313,20 @@ class MountReporter:
             except (TypeError, ValueError) as error:  # an odd question
                 log.info("question_not_understood", question=name, error=str(error))
 
-    def _is_held(self, question: _Asked, mountinfo: str) -> bool:
+    def _look(self, question: _Asked, mountinfo: str) -> tuple[str, int]:
+        """The name of the answer, and its value."""
         subject = question.subject
         if isinstance(subject, Volume):
-            return bool(mounts_of(subject, mountinfo))
+            return "mounted", bool(mounts_of(subject, mountinfo))
+        if isinstance(subject, PodBlocked):
+            question.due = time.monotonic() + _LOOK_AT_THREADS_S
+            question.threads = question.threads or Blocked(processes_of({subject.uid}, self._find))
+            return "blocked_s", int(question.threads.for_s(time.monotonic()))
         question.due = time.monotonic() + _LOOK_FOR_PROCESSES_S
-        return bool(mounts_of_pod(subject.uid, mountinfo) or processes_of({subject.uid}, self._find))
+        return "mounted", bool(mounts_of_pod(subject.uid, mountinfo) or processes_of({subject.uid}, self._find))
 
-    def _say(self, identity: str, question: _Asked, held: bool) -> None:
-        answer = {"mounted": held, "node": self._node, "boot_id": self._boot_id, "at": time.time()}
+    def _say(self, identity: str, question: _Asked, name: str, found: int) -> None:
+        answer = {name: found, "node": self._node, "boot_id": self._boot_id, "at": time.time()}
         question.said = None  # a write whose answer is lost may have been made
         try:
             self._store.transact(puts={ANSWERS + identity: Leased(answer, question.lease)})
@@ -302,7 +334,7 @@ class MountReporter:
             with self._lock:
                 self._asked.pop(identity, None)
             return
-        question.said = held
+        question.said = found
 
     def _wake(self) -> None:
         try:
@@ -314,6 +346,8 @@ class MountReporter:
 def _body(subject: Subject) -> Json:
     if isinstance(subject, PodRemains):
         return {"pod": subject.uid}
+    if isinstance(subject, PodBlocked):
+        return {"blocked": subject.uid}
     return {"pv": subject.pv, "driver": subject.driver, "handle": subject.handle}
 
 
@@ -322,6 +356,8 @@ def _subject(value: Json) -> Subject | None:
         return None
     if isinstance(uid := value.get("pod"), str) and uid:
         return PodRemains(uid)
+    if isinstance(uid := value.get("blocked"), str) and uid:
+        return PodBlocked(uid)
     pv, driver, handle = (value.get(name) for name in ("pv", "driver", "handle"))
     if isinstance(pv, str) and isinstance(driver, str) and isinstance(handle, str):
         return Volume(pv, driver, handle)

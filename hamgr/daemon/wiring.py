@@ -325,6 +325,7 @@ def _controller(
             cluster=settings.cluster,
             unmounted=questions.unmounted,
             departed=questions.departed,
+            blocked_s=questions.blocked_s,
         ),
         fencer=_FencerFactory(settings, store, sight, questions),
         cache=sight.cache if sight else None,

@@ -81,6 +81,7 @@ class ExecutorDeps:
     options: Mapping[str, str] = field(default_factory=dict)
     unmounted: Callable[[str, Volume], bool | None] = _unknown_mounts
     departed: Callable[[str, str], bool | None] = _unknown_pods
+    blocked_s: Callable[[str, str], float] = lambda _node, _uid: 0.0
     peers: Callable[[str], tuple[Peer, ...]] = lambda _resource: ()
     record: Callable[[str], SharedRecord] = lambda _resource: NoRecord()
     orders: Callable[[str], Mapping[str, str]] = lambda _instance: {}
@@ -581,6 +582,7 @@ class Executor:
             options=around.options,
             unmounted=_told("is the volume {} away from {}", around.unmounted),
             departed=_told("is pod {} gone from {}", around.departed),
+            blocked_s=around.blocked_s,
             host=around.host,
             clock=self._clock,
             peers=around.peers(op.resource) if in_set else (),

@@ -6,6 +6,8 @@ The demo's own story is played, and its judgment checked: what it prints is what
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 from fixtures.mariadb_cluster import PATIENCE_S, quiet_display, running
 from hamgr_sandbox.demo.cluster import NAMESPACE, DemoCluster
@@ -51,6 +53,21 @@ def test_mariadb_survives_a_disk_that_hangs_and_one_that_has_become_read_only(st
         assert result.back, name
         assert (result.found, result.duplicates, result.second_writer) == (result.acked, 0, False), name
         assert stage.active_pod()["spec"]["nodeName"] != host, name
+
+
+def test_a_pod_that_is_evicted_from_a_disk_that_hangs_is_not_waited_for_until_the_stop_times_out(stage):
+    """Nobody can ask a server that shuts down; the hamgrd on its node sees its threads wait."""
+    hung = next(act for act in SINGLE_ACTS if act.name == "disk-hung")
+
+    def strike(stage):
+        claim = hung.strike(stage)
+        stage.delete_pod(stage.active_pod()["metadata"]["name"])
+        return claim
+
+    result = play(stage, replace(hung, strike=strike), 1_200_001, quiet_display(), PATIENCE_S)
+    assert (result.back, result.found, result.duplicates, result.second_writer) == (True, result.acked, 0, False)
+    stops = [event.text for event in stage.events() if event.text.startswith("stop of mariadb")]
+    assert "its processes do not end" in stops[-1]
 
 
 def test_a_full_disk_is_critical_and_moves_nothing(stage):
