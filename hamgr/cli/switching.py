@@ -12,7 +12,7 @@ from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switched, Switchover
 from hamgr.api.status import RESOURCE_DEGRADED, StatusDoc
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
@@ -23,7 +23,6 @@ from hamgr.store.store import Store
 _LOOK_S = 0.1
 _GRACE_S = 5.0  # beyond the order's own time, until the leader has told what became of it
 _WHOLE_S = 1.0
-_TELLING = ("stop", "demote", "promote", "start")
 
 
 def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, float | None]:
@@ -45,7 +44,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
         if output == TEXT:
             click.echo(told)
         answer = done
-    away_s = _outage_s(store, began)
+    away_s = _outage_s(store, answer, began)
     while behind := not_in_step(before, _status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
             told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
@@ -151,14 +150,14 @@ def _refused(store: Store, order: Switched, since: float) -> str:
     return next((f.text for f in doc.findings if f.code == "resource-unpromoted" and f.resource in clones), "")
 
 
-def _outage_s(store: Store, since: float) -> float | None:
+def _outage_s(store: Store, done: Switched, since: float) -> float | None:
     """For how long nobody took writes, by what the cluster has told: from the first thing that was stopped or demoted
-    to the last that was promoted or started. None: nothing of it is on record."""
-    steps = [
-        (at - float(event.data.get("took_ms", 0)) / 1000, at, event.data["task"])
-        for at, event in _events(store, since)
-        if event.code == "operation" and event.data.get("task") in _TELLING
-    ]
-    ends = [began for began, _, task in steps if task in ("stop", "demote")]
-    begins = [ended for _, ended, task in steps if task in ("promote", "start")]
+    until the promotion, and what was started beside the new master. None: nothing of it is on record."""
+    ends, begins = [], []
+    for at, event in _events(store, since):
+        task = event.data.get("task") if event.code == "operation" else ""
+        if task in ("stop", "demote"):
+            ends.append(at - float(event.data.get("took_ms", 0)) / 1000)
+        elif event.node == done.node and (task == "promote" or (task == "start" and number_of(event.resource) is None)):
+            begins.append(at)
     return round(max(begins) - min(ends), 3) if ends and begins else None

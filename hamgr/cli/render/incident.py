@@ -21,6 +21,7 @@ _WAITED = {
     "decided": "deciding",
     "proved": "fencing",
     "stopped": "stopping",
+    "not stopped": "stopping",
     "disk": "disk",
     "application": "application",
     "clients": "clients",

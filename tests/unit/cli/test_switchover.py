@@ -117,3 +117,11 @@ def test_a_switchover_has_not_succeeded_while_no_client_gets_there() -> None:
     cases = ((well, "n1"), (well, "n2"), (old, "n1"), (unrelated, "n1"))
     told = [switching.new_trouble(before, bad, Switched("db:1", node, "db:0")) for before, node in cases]
     assert told == [still.text, "", "", ""]
+
+
+def test_the_old_masters_return_is_no_part_of_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+    done = [(1, "stop", "writes", "n1"), (3, "promote", "db:1", "n2"), (4, "start", "writes", "n2")]
+    done += [(14, "start", "db:0", "n2"), (15, "start", "reads", "n3")]
+    events = [(at, Event("", "operation", "", resource=r, node=n, data={"task": task})) for at, task, r, n in done]
+    monkeypatch.setattr(switching, "_events", lambda *_: events)
+    assert switching._outage_s(None, Switched("db:1", "n2", "db:0"), 0.0) == 3
