@@ -66,6 +66,7 @@ class OperationResults:
         self._refusals = refusals
         self._standby_preference = standby_preference
         self._history_repair = history_repair
+        self._evicted: set[tuple[str, str]] = set()  # resource and node: it has failed while that was cordoned
 
     def take(self, result: OpResult) -> None:
         """Record an action's result and go on with the graph, or leave it."""
@@ -161,6 +162,7 @@ class OperationResults:
             (run.graph.fail if failed else run.graph.confirm)(action.id)
         if failed and result.op.interval_ms:
             self._standby_preference.note_failure(result.op.name, result.op.node)
+            self._evicted |= {(executed.resource, node) for node in self._cordoned() if node == result.op.node}
         if not failed and result.op.task == "stop":
             self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))
         if result.op.task == "start" and run is not None:
@@ -180,12 +182,17 @@ class OperationResults:
 
     def _forget_eviction(self, resource: str, runs_on: str) -> None:
         """What `kubectl drain` has taken off a cordoned node runs elsewhere: nobody has to clean up after that."""
-        for node in {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED} - {runs_on}:
+        left = {(name, node) for name, node in self._evicted if name == resource}
+        self._evicted -= left
+        for node in self._cordoned().union(node for _, node in left) - {runs_on}:
             state = self._cluster_state.state(node)
             is_all = history.fail_counts(state).get(resource) == 1 and history.not_running(state, resource)
             if is_all and history.was_found_gone(state, resource):
                 self._cluster_state.set_state(history.clear_failures(state, resource))
                 self._transitions.ask_again(f"that {resource} was taken off the cordoned node {node} is no failure")
+
+    def _cordoned(self) -> set[str]:
+        return {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED}
 
     def _whose(self, action: GraphAction, result: OpResult) -> OpResult:
         """A probe's find, or none where what was found is another resource's: the one that it was before it was

@@ -363,7 +363,8 @@ class Parking:
         if len(active) != 1 or any(record.target.node == active[0] for record in self._fences.running):
             return True
         wanted = None
-        if all(self._is_safe(pod, cache) for pod in pods):
+        # In maintenance nothing fails over, and Kubernetes would start a standby as soon as the pod is evicted.
+        if not self._cluster.in_maintenance(active[0]) and all(self._is_safe(pod, cache) for pod in pods):
             for ruled in (True, False) if self._cluster_state.rules else (True,):
                 if not (answer := self._answer_for(primitive.id, active[0], ruled=ruled)).done():
                     return False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -29,12 +29,14 @@ from hamgr.controller.placement.node_constraints import is_ours
 from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
 from hamgr.controller.state.homes import Homes
+from hamgr.controller.transition.disk_order import MAKE_PODS
+from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import rc_text, status_text
 from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import LABEL_RESOURCE, POD, home_of, instance_of, is_terminating
-from hamgr.kube.pods import is_parked, node_of
+from hamgr.kube.objects import LABEL_RESOURCE, POD, Obj, home_of, instance_of, is_terminating
+from hamgr.kube.pods import has_ended, is_parked, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -81,7 +83,7 @@ class Draft:
             notices=(*self.disks.notices(cib), *begun.notices),
             bans=_bans(cib, self.bars),
             tickets=_tickets(cib),
-            findings=(*_degraded(cib), *begun.findings, *self.disks.findings(cib)),
+            findings=(*_degraded(cib), *self._without_pod(leaves), *begun.findings, *self.disks.findings(cib)),
         )
 
     def _resource(self, rsc: Resource) -> ResourceStatus:
@@ -108,16 +110,32 @@ class Draft:
             children=tuple(self._resource(child) for child in rsc.children),
         )
 
+    def _without_pod(self, leaves: Iterable[Resource]) -> Iterator[Finding]:
+        """In maintenance no monitor would tell."""
+        for rsc in leaves:
+            unwatched = [node.name for node in rsc.running_on if rsc.maintenance or node.maintenance]
+            if not unwatched or self.cache is None or rsc.primitive is None:
+                continue
+            if MAKE_PODS.isdisjoint(values_of(rsc.primitive)):
+                continue
+            there = {node_of(pod) for pod in self._pods(rsc) if not (is_terminating(pod) or has_ended(pod))}
+            for node in (each for each in unwatched if each not in there):
+                text = f"{rsc.id} is on record on {node}, but its pod has ended or was deleted: it does not serve"
+                yield Finding("resource-gone", f"{text} until the maintenance is over", CRITICAL, rsc.id, node)
+
+    def _pods(self, rsc: Resource) -> list[Obj]:
+        """A primitive's; of an instance of an anonymous clone those of all instances."""
+        listed = [] if self.cache is None else self.cache.list(POD, labels={LABEL_RESOURCE: base_of(rsc.id)})
+        name = rsc.id if rsc.settings.unique else base_of(rsc.id)
+        return [pod for pod in listed if instance_of(pod) == name and home_of(pod) in self.homes]
+
     def _parked(self, rsc: Resource) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Where pods of it wait for the disk: those that could start at once, and the others."""
         cache = self.cache
         if cache is None or rsc.children:
             return (), ()
-        listed = cache.list(POD, labels={LABEL_RESOURCE: base_of(rsc.id)})
-        parked = [pod for pod in listed if instance_of(pod) == rsc.id and is_parked(pod) and home_of(pod) in self.homes]
-        nodes = {
-            node_of(pod): is_warm(pod, cache, self.host(node_of(pod))) for pod in parked if not is_terminating(pod)
-        }
+        parked = [pod for pod in self._pods(rsc) if is_parked(pod) and not is_terminating(pod)]
+        nodes = {node_of(pod): is_warm(pod, cache, self.host(node_of(pod))) for pod in parked}
         warm = tuple(node for node, is_ready in nodes.items() if is_ready)
         return warm, tuple(node for node, is_ready in nodes.items() if not is_ready)
 

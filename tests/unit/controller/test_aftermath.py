@@ -88,6 +88,20 @@ def test_of_a_failure_that_is_left_alone_the_status_says_what_ends_that(
     assert advice in text
 
 
+def test_an_eviction_is_no_failure_though_the_node_is_uncordoned_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, cordoned = at_rest(PREFERS_N1.replace("1000", "50")), {"n1"}
+    monkeypatch.setattr(world.observations, "node_object", lambda node: {"spec": {"unschedulable": node in cordoned}})
+    world.transitions.reschedule("a cordon")
+    world.rest()
+    world.fail("db", Ocf.NOT_RUNNING)
+    world.after("start disk")
+    cordoned.clear()
+    world.transitions.reschedule("an uncordon")
+    world.rest()
+    assert world.where("db") != ["n1"]
+    assert not history.fail_counts(world.cluster_state.state("n1"))
+
+
 @pytest.mark.parametrize(
     ("cordoned", "failures", "left"),
     [

@@ -6,14 +6,16 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from dataclasses import replace
 from datetime import timedelta
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fixtures.leader_world import World, at_once, cluster_file
+from fixtures.leader_world import World, at_once, cluster_file, published_by, reporter_of
 
 from hamgr.cib import history
 from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.nodes.membership import MembershipState
+from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.standby.parking import Parking, to_stay
 from hamgr.controller.state.in_flight import PARK
 from hamgr.fencer.reasons import reason
@@ -21,6 +23,7 @@ from hamgr.kube.host import HostView
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, lent_template
 from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
+from hamgr.store.requests import Request
 from hamgr.store.values import Change, Entry
 
 FILE = """\
@@ -183,6 +186,36 @@ def test_no_pod_waits_that_writes_to_what_no_detach_takes_away(
 def test_a_parked_pod_leaves_a_node_in_standby_also_when_no_other_would_take_over() -> None:
     world = at_rest("n2", "n3")
     assert orders(world, Pods(n1=False, n2=True)) == [("unpark", "n2")]
+
+
+def test_what_is_on_a_node_in_maintenance_has_no_standby_that_kubernetes_could_start() -> None:
+    world = at_rest("n3")
+    world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute("n1", "maintenance", "true"))
+    world.transitions.reschedule("test")
+    world.settle()
+    assert orders(world, Pods(n1=False, n2=True)) == [("unpark", "n2")]
+
+
+@pytest.mark.parametrize("node", ["", "n1"])
+@pytest.mark.parametrize(("pods", "codes"), [({"n1": False}, []), ({}, ["resource-gone"])])
+def test_in_maintenance_the_status_tells_of_a_pod_that_is_gone(
+    node: str, pods: dict[str, bool], codes: list[str]
+) -> None:
+    world = at_rest("n3")
+    order = Request("1", "maintenance", {"on": True, "node": node}, "root", 0.0)
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(order)
+    world.settle()
+    leadership = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
+    found = published_by(reporter_of(world, leadership, Pods(**pods))).findings
+    assert [one.code for one in found if one.resource == "db" and one.severity == "critical"] == codes
+
+
+def test_a_pod_that_is_on_its_way_out_is_not_told_as_being_parked() -> None:
+    pods, leadership = Pods(n1=False, n2=True), SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
+    reporter = reporter_of(at_rest("n3"), leadership, pods)
+    assert any("parked on n2" in leaf.note for leaf in published_by(reporter).leaves())
+    pods.terminating.add("n2")
+    assert not any(leaf.note for leaf in published_by(reporter).leaves())
 
 
 def test_what_is_ordered_is_the_agents_with_the_parameters_of_that_node() -> None:
