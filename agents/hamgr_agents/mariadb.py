@@ -49,6 +49,7 @@ _SHORTEST_S = 0.1
 _AGAIN_S = 0.02
 _LEFT_TO_END = 5 / 6  # of a stop's time, whatever is waited for before
 _TURN_S = 1.0  # for which another action on the same server is waited for
+_SERVERS = ("mariadbd", "mysqld")
 _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 
 # What a server says (mysqld_error.h) that a restart may cure: out of memory or threads, not ready, ending, or the
@@ -191,7 +192,8 @@ class MariaDbAgent(PodAgent):
 
     def waits_for_its_disk(self, ctx: ActionContext, pod: Obj) -> bool:
         """For as long as a row may take. A server that shuts down, after an eviction say, can be asked no more."""
-        return ctx.flag("write_probe") and ctx.blocked_s(ctx.node, uid_of(pod)) >= max(ctx.seconds("write_timeout"), 1)
+        bound_s = max(ctx.seconds("write_timeout"), 1)
+        return ctx.flag("write_probe") and ctx.blocked_s(ctx.node, uid_of(pod), _SERVERS) >= bound_s
 
     def _will_hardly_end(self, ctx: ActionContext, pod: Obj) -> bool:
         import pymysql

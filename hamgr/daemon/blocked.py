@@ -18,8 +18,10 @@ _SWITCHES = ("voluntary_ctxt_switches", "nonvoluntary_ctxt_switches")
 class Blocked:
     """Of some processes, which are looked at again and again."""
 
-    def __init__(self, pids: Collection[int], proc: Path = PROC) -> None:
-        self._tasks = [proc / str(pid) / "task" for pid in pids]
+    def __init__(self, pids: Collection[int], programs: Collection[str], proc: Path = PROC) -> None:
+        """programs: the names of those that count: what a sidecar waits for says nothing of a server's disk."""
+        homes = (proc / str(pid) for pid in pids)
+        self._tasks = [home / "task" for home in homes if _status(home).get("Name") in programs]
         self._waiting: frozenset[tuple[str, ...]] = frozenset()
         self._since = 0.0
 
@@ -39,10 +41,14 @@ def _waiting(tasks: Path) -> Iterator[tuple[str, ...]]:
     except OSError:  # it has ended
         return
     for thread in threads:
-        try:
-            lines = (thread / "status").read_text(errors="replace").splitlines()
-        except OSError:  # it has ended
-            continue
-        fields = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
-        if fields.get("State", "").startswith("D"):
+        if (fields := _status(thread)).get("State", "").startswith("D"):
             yield thread.name, *(fields.get(name, "") for name in _SWITCHES)
+
+
+def _status(home: Path) -> dict[str, str]:
+    """Of a process or a thread; empty: it has ended."""
+    try:
+        lines = (home / "status").read_text(errors="replace").splitlines()
+    except OSError:
+        return {}
+    return {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}

@@ -57,9 +57,10 @@ class PodRemains:
 
 @dataclass(frozen=True, slots=True)
 class PodBlocked:
-    """For how long the processes of a pod have waited in the kernel."""
+    """For how long the processes of a pod that are these programs have waited in the kernel."""
 
     uid: str
+    programs: tuple[str, ...]
 
 
 Subject: TypeAlias = Volume | PodRemains | PodBlocked
@@ -107,13 +108,13 @@ class MountQuestions:
         """
         return self._let_go(node, PodRemains(pod_uid))
 
-    def blocked_s(self, node: str, pod_uid: str) -> float:
-        """Seconds for which the pod's processes have waited in the kernel and not got on, since this was first asked;
-        0 where they do not, or nobody has answered (yet). Never raises."""
+    def blocked_s(self, node: str, pod_uid: str, programs: tuple[str, ...]) -> float:
+        """Seconds for which these programs of the pod have waited in the kernel and not got on, since this was first
+        asked; 0 where they do not, or nobody has answered (yet). Never raises."""
         if not self._answers(node):
             return 0.0
         try:
-            seconds = self._told(self._question(node, PodBlocked(pod_uid))[0], "blocked_s")
+            seconds = self._told(self._question(node, PodBlocked(pod_uid, programs))[0], "blocked_s")
         except StoreError as error:
             log.info("mount_question_unanswered", node=node, subject=pod_uid, error=str(error))
             return 0.0
@@ -320,7 +321,7 @@ class MountReporter:
             return "mounted", bool(mounts_of(subject, mountinfo))
         if isinstance(subject, PodBlocked):
             question.due = time.monotonic() + _LOOK_AT_THREADS_S
-            question.threads = question.threads or Blocked(processes_of({subject.uid}, self._find))
+            question.threads = question.threads or Blocked(processes_of({subject.uid}, self._find), subject.programs)
             return "blocked_s", int(question.threads.for_s(time.monotonic()))
         question.due = time.monotonic() + _LOOK_FOR_PROCESSES_S
         return "mounted", bool(mounts_of_pod(subject.uid, mountinfo) or processes_of({subject.uid}, self._find))
@@ -347,7 +348,7 @@ def _body(subject: Subject) -> Json:
     if isinstance(subject, PodRemains):
         return {"pod": subject.uid}
     if isinstance(subject, PodBlocked):
-        return {"blocked": subject.uid}
+        return {"blocked": subject.uid, "programs": list(subject.programs)}
     return {"pv": subject.pv, "driver": subject.driver, "handle": subject.handle}
 
 
@@ -356,8 +357,8 @@ def _subject(value: Json) -> Subject | None:
         return None
     if isinstance(uid := value.get("pod"), str) and uid:
         return PodRemains(uid)
-    if isinstance(uid := value.get("blocked"), str) and uid:
-        return PodBlocked(uid)
+    if isinstance(uid := value.get("blocked"), str) and uid and isinstance(programs := value.get("programs"), list):
+        return PodBlocked(uid, tuple(map(str, programs)))
     pv, driver, handle = (value.get(name) for name in ("pv", "driver", "handle"))
     if isinstance(pv, str) and isinstance(driver, str) and isinstance(handle, str):
         return Volume(pv, driver, handle)

@@ -107,10 +107,11 @@ class ActionContext:
     ``resource`` is the configured id, ``instance`` adds a clone's number ("db:1"); ``deadline`` is on ``clock``
     (monotonic seconds). ``unmounted(node, volume)`` is what the hamgrd on that node says: True, the volume is not
     mounted there; False, it is; None, nobody can tell. ``departed(node, pod_uid)`` likewise: True, no process and no
-    mount of that pod is left there. ``blocked_s(node, pod_uid)``: for how long its processes have waited in the kernel
-    since that was first asked. ``host(node)``: what is wrong with the machine's kubelet and disks. ``options`` are the
-    cluster's settings for agents. ``held_up(why)`` says that the action waits for something that neither another node
-    nor a fence would change, ``held_up("")`` that it does no more: running out of time for that is no failure.
+    mount of that pod is left there. ``blocked_s(node, pod_uid, programs)``: for how long these have waited in the
+    kernel since that was first asked. ``host(node)``: what is wrong with the machine's kubelet and disks. ``options``
+    are the cluster's settings for agents. ``held_up(why)`` says that the action waits for something that neither
+    another node nor a fence would change, ``held_up("")`` that it does no more: running out of time for that is no
+    failure.
 
     ``instance`` has a number in a globally-unique clone alone (`number`). There ``peers`` are all its instances, this
     one included, as they were on record when the action began, and ``record`` is what they have in etcd together.
@@ -135,7 +136,7 @@ class ActionContext:
     options: Mapping[str, str] = field(default_factory=dict)
     unmounted: Callable[[str, Volume], bool | None] = _unknown_mounts
     departed: Callable[[str, str], bool | None] = _unknown_pods
-    blocked_s: Callable[[str, str], float] = lambda _node, _uid: 0.0
+    blocked_s: Callable[[str, str, tuple[str, ...]], float] = lambda _node, _uid, _programs: 0.0
     host: Callable[[str], HostView] = _unknown_host
     clock: Callable[[], float] = time.monotonic
     peers: tuple[Peer, ...] = ()

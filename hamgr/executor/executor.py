@@ -81,7 +81,7 @@ class ExecutorDeps:
     options: Mapping[str, str] = field(default_factory=dict)
     unmounted: Callable[[str, Volume], bool | None] = _unknown_mounts
     departed: Callable[[str, str], bool | None] = _unknown_pods
-    blocked_s: Callable[[str, str], float] = lambda _node, _uid: 0.0
+    blocked_s: Callable[[str, str, tuple[str, ...]], float] = lambda _node, _uid, _programs: 0.0
     peers: Callable[[str], tuple[Peer, ...]] = lambda _resource: ()
     record: Callable[[str], SharedRecord] = lambda _resource: NoRecord()
     orders: Callable[[str], Mapping[str, str]] = lambda _instance: {}

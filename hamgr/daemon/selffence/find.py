@@ -15,6 +15,7 @@ from pathlib import Path
 PROC = Path("/proc")
 # A way: the numbers of the processes that belong to the pods with these UIDs.
 Way = Callable[[Collection[str], Path], set[int]]
+_THREADS = 17  # where num_threads is among the fields that follow the name (proc_pid_stat(5))
 _POD_MOUNT = re.compile(r"/pods/([-0-9a-f]+)/(?:volumes|volumeDevices|volume-subpaths)/")
 
 
@@ -80,9 +81,9 @@ def _numbers(proc: Path) -> Iterator[int]:
 
 
 def _alive(pid: int, proc: Path) -> bool:
-    """Whether there is a process that can still do something: a zombie cannot."""
-    state = _text(proc / str(pid) / "stat").rpartition(")")[2].split()
-    return bool(state) and state[0] not in ("Z", "X")
+    """Whether there is a process that can still do something: a zombie cannot, unless another thread of it is left."""
+    stat = _text(proc / str(pid) / "stat").rpartition(")")[2].split()
+    return bool(stat) and (stat[0] not in ("Z", "X") or stat[_THREADS : _THREADS + 1] not in ([], ["0"], ["1"]))
 
 
 def _pod_mounts(mountinfo: str) -> Iterator[tuple[str, str, str]]:
