@@ -67,7 +67,8 @@ def why_it_may_write(ctx: ActionContext, pod: Obj | None, *, is_master: bool) ->
         return ""
     if has_ended(last) or (pod is None and _end_was_seen(ctx)):
         return ""
-    if is_master:
+    has_moved = any(peer.instance == ctx.instance and peer.node not in ("", ctx.node) for peer in ctx.peers)
+    if is_master and not has_moved:  # its disk was proved to have left then
         return why_not_departed(ctx, last) if pod is None else "it is the master, and may still take writes"
     disks, silent = _volumes_left(ctx, last)
     silent += [disk.pv for disk in disks if not attach_required(access(ctx).kube, disk.driver)]

@@ -15,6 +15,7 @@ from hamgr_agents.replication.record import SetRecord
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import PROMOTED, Peer
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, is_terminating, pod_name, uid_of
 from hamgr.kube.pods import has_run
@@ -65,5 +66,7 @@ def test_a_master_whose_pod_was_deleted_is_not_found_stopped_before_its_end(
     ctx = replace(ctx, unmounted=lambda *_: False)
     agent = ReplicatedMariaDbAgent()
     assert agent.perform("monitor", ctx).rc is found
+    moved = replace(ctx, peers=(Peer("db:0", 0, "n2", PROMOTED),))
+    assert agent.perform("monitor", moved).rc is Ocf.NOT_RUNNING  # or it would be stopped there, too
     if not grace_s:
         assert agent.perform("monitor", replace(ctx, unmounted=lambda *_: True)).rc is Ocf.NOT_RUNNING
