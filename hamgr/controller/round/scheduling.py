@@ -194,12 +194,13 @@ class Scheduling:
         ordered = {order.resource for order in self._cluster_state.overrides.orders if order.name == "switchover"}
         resting = self._refusals.resting - ordered
         self._refusals.want(base_of(action.resource) for action in transition.actions if action.task == "demote")
-        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, resting)
+        left_alone = self._cluster.in_maintenance
+        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, resting, left_alone)
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
         is_held = chosen is not transition  # the end of a maintenance is news by itself
-        chosen, blocked = no_second_master(told, chosen, sets, self._schedule, self._cluster.in_maintenance)
+        chosen, blocked = no_second_master(told, chosen, sets, self._schedule, left_alone)
         why += stays + blocked
         if is_held or blocked:
             self._refusals.look_again()

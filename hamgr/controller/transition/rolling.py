@@ -105,6 +105,7 @@ def in_turn(
     schedule: Callable[[Cib], Transition],
     refused: Collection[str] = (),
     resting: Collection[str] = (),
+    in_maintenance: Callable[[str], bool] = lambda _node: False,
 ) -> tuple[Cib, Transition, tuple[str, ...]]:
     """What the scheduler is told, its transition with at most one restart of each set, and why others wait.
 
@@ -143,17 +144,25 @@ def in_turn(
     for name, one in turns.items():
         due = restarting[name] | ended[configured.clones[name]]
         if one.leaves and not _hands_over(chosen, peers[name], due):
-            turns[name] = Turn(one.kept - {number_of(one.leaves)})
+            turns[name] = _without_heir(one, cib, peers[name], in_maintenance)
             told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     return told, chosen, tuple(one.why for one in turns.values() if one.why and one.kept)
 
 
 def _hands_over(transition: Transition, peers: Collection[Peer], due: Collection[int]) -> bool:
     """Whether an instance is promoted, and none is stopped for that. Constraints may keep the role from all others, or
-    have instances change places for it: then the master is restarted where it is. due: stopped in any case."""
+    have instances change places for it. due: stopped in any case."""
     done = {(action.task, action.resource) for action in transition.actions}
     is_promoted = any(("promote", peer.instance) in done for peer in peers)
     return is_promoted and not any(("stop", peer.instance) in done for peer in peers if peer.number not in due)
+
+
+def _without_heir(one: Turn, cib: Cib, peers: Iterable[Peer], in_maintenance: Callable[[str], bool]) -> Turn:
+    """The master is restarted where it is, unless another instance is only left alone for a while."""
+    for peer in (each for each in peers if each.node and each.instance != one.leaves):
+        if in_maintenance(peer.node) or history.awaits_stop(history.node_state(cib, peer.node), peer.instance):
+            return Turn(one.kept, why=f"{one.leaves} is restarted once {peer.instance} is looked after again")
+    return Turn(one.kept - {number_of(one.leaves)})
 
 
 def _by_turns(

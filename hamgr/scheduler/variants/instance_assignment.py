@@ -129,34 +129,35 @@ def _keep_places(
     all_colocations: bool,
     per_host: int,
 ) -> None:
-    """Assign the instances that may stay, none to the node of another. A better node that is free goes to the last of
-    them that wants it: the first is the promoted one, and its successor would be the first in turn."""
+    """Assign the instances that are well and may stay, none to the node of another.
+
+    Only while that is so of all, each on a node of its own, does one leave for a better node. It is the last that wants
+    to: the first is the promoted one, and its successor would be the first in turn.
+    """
     staying: dict[Resource, Node] = {}
     for child in children:
         node = _may_stay(child)
         if node is not None and list(staying.values()).count(node) < optimal:
             staying[child] = node
-    for child, node in reversed(staying.items()):
-        if child.failed:
-            continue
-        for other in staying.values():
-            if other is not node:
-                _ban_instance(child, other)
-                if work.explain:
-                    work.because("clone-node-max", child, other, score=-INFINITY)
-        if not _assign_instance(work, clone, child, node, counts, all_colocations, per_host):
-            if child.placing.provisional:  # a primitive that has a better node
-                _assign_instance(work, clone, child, None, counts, all_colocations, per_host)
-            elif child.assigned_to is not None:  # a group has gone there, which Pacemaker does not count
-                counts[child.assigned_to] = counts.get(child.assigned_to, 0) + 1
+    may_leave = len(set(staying.values())) == len(children)
+    for child, node in reversed(staying.items()) if may_leave else staying.items():
+        for other in (each for each in staying.values() if each is not node):
+            _ban_instance(child, other)
+            if work.explain:
+                work.because("clone-node-max", child, other, score=-INFINITY)
+        for part in () if may_leave else child.leaves():
+            node_scores.prefer(work, part, node, INFINITY, "stickiness")
+        _assign_instance(work, clone, child, node, counts, all_colocations, per_host)
+        may_leave = may_leave and child.assigned_to is node
 
 
 def _may_stay(instance: Resource) -> Node | None:
-    """The node that an instance is active on, unless something of it has to leave."""
+    """The node on which all of an instance is active, unless something of it has failed or has to leave."""
     node = next(iter(instance.running_on), None)
-    if node is None or instance.orphan or not node.is_available():
+    if node is None or instance.orphan or _failed(instance) or not node.is_available():
         return None
-    return node if all(part.allowed.get(node, -INFINITY) >= 0 for part in instance.leaves()) else None
+    is_whole = all(part.running_on == [node] and part.allowed.get(node, -INFINITY) >= 0 for part in instance.leaves())
+    return node if is_whole else None
 
 
 def _ban_instance(rsc: Resource, node: Node) -> None:
@@ -193,7 +194,8 @@ def _assign_instance(
                 work.because("clone-node-max", child, node, score=-INFINITY)
     backup = dict(child.allowed)
     chosen = work.variants[child.variant].assign(work, child, preferred)
-    if chosen is not None and preferred is not None and chosen is not preferred:
+    # Pacemaker leaves a group where it has gone then, and does not count it there.
+    if chosen is not None and preferred not in (None, chosen) and not is_true(clone.meta.get(NO_SHUFFLE)):
         if child.variant == Variant.PRIMITIVE:
             child.allowed = backup
             assignment.unassign(work, child)

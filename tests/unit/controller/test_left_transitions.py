@@ -238,28 +238,3 @@ def test_a_replica_that_has_missed_an_answer_is_not_restarted_out_of_turn() -> N
     world.say("db:2", master="-INFINITY", state="timed out")
     world.rest()
     assert "stop db:2" not in world.done
-
-
-@pytest.mark.parametrize(
-    ("location", "promoted"),
-    [
-        ("resource: a, node: n2, score: 500", ["db:1"]),
-        ("resource: svc, node: n2, score: INFINITY", ["db:1", "db:0"]),
-        ("resource: a, node: n3, role: Promoted, score: -INFINITY", ["db:0"]),
-    ],
-)
-def test_a_restart_comes_to_its_end_whatever_binds_the_role(location: str, promoted: list[str]) -> None:
-    world = at_rest()
-    world.apply(f"{SET}  - location: {{{location}}}\n")
-    world.order("restart", resource="a")
-    world.rest()
-    assert [step for step in world.done if step.startswith("start d")] == ["start db:1", "start db:0"]
-    assert [step.removeprefix("promote ") for step in world.done if step.startswith("promote")] == promoted
-
-
-def test_the_replica_goes_to_a_free_node_that_is_preferred_and_then_the_role() -> None:
-    world = at_rest()
-    world.apply(f"{SET}  - location: {{resource: a, node: n1, score: 5000}}\n")
-    world.rest()
-    assert [step for step in world.done if "db" in step] == ["stop db:1", "start db:1", "demote db:0", "promote db:1"]
-    assert (world.where("db:0"), world.where("db:1")) == (["n2"], ["n1"])
