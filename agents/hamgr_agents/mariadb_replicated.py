@@ -683,20 +683,38 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 self._applying[ctx.instance] = ctx.clock() + _REFUSED_S
             return waiting(str(error))
         except Refused as error:
-            if error.better is None:
-                return waiting(str(error))
-            until = ctx.clock() + _REFUSED_S
-            with self._guard:
-                self._refused[ctx.instance] = _Refusal(error.better, until, bool(accepted_by), error.has_more)
-            scores = promotion_score(ctx.instance, _NEVER)
-            return ActionResult(Ocf.ERR_GENERIC, str(error), attributes=scores, waiting=True)
+            return self._not_promoted(ctx, error, accepted_by)
         except NotYet as error:
-            return waiting(f"{ctx.instance} is not promoted: {error}")
+            return self._not_promoted(ctx, Refused(f"{ctx.instance} is not promoted: {error}"), accepted_by)
         except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
             if why := self._why_locked_out(ctx, error):
-                return waiting(f"{ctx.instance} is not promoted: {why}")
+                return self._not_promoted(ctx, Refused(f"{ctx.instance} is not promoted: {why}"), accepted_by)
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
         return ActionResult(Ocf.OK, done.reason, _attributes(ctx, _MASTER, "", "yes"), heard=True, has_all=done.has_all)
+
+    def _not_promoted(self, ctx: ActionContext, refused: Refused, accepted_by: str) -> ActionResult:
+        """It is asked again, unless another instance is to be promoted in its place."""
+        better = refused.better
+        if better is None and not accepted_by:
+            better = self._handing_over(ctx)
+        if better is None:
+            return waiting(str(refused))
+        until = ctx.clock() + _REFUSED_S
+        with self._guard:
+            self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more)
+        scores = promotion_score(ctx.instance, _NEVER)
+        return ActionResult(Ocf.ERR_GENERIC, str(refused), attributes=scores, waiting=True)
+
+    def _handing_over(self, ctx: ActionContext) -> int | None:
+        """The master that was demoted for another instance, runs, and has waited for that in vain: it can go on."""
+        try:
+            record = from_json(ctx.record.read())
+        except ValueError:
+            return None
+        if record.master is None or record.master == ctx.number or record.handover is None:
+            return None
+        is_over = time.time() >= record.handover.until
+        return record.master if is_over and any(self._running(ctx, record.master)) else None
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -9,9 +10,11 @@ import pytest
 from fixtures.replicated_set import MemoryRecord
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
+from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
-from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.record import Handover, SetRecord
+from hamgr_agents.replication.steps import NotYet
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import Ocf
@@ -70,3 +73,26 @@ def test_a_master_whose_pod_was_deleted_is_not_found_stopped_before_its_end(
     assert agent.perform("monitor", moved).rc is Ocf.NOT_RUNNING  # or it would be stopped there, too
     if not grace_s:
         assert agent.perform("monitor", replace(ctx, unmounted=lambda *_: True)).rc is Ocf.NOT_RUNNING
+
+
+@pytest.mark.parametrize(("in_s", "score"), [(60, None), (-1, "-INFINITY")])
+def test_a_replica_that_cannot_be_promoted_leaves_the_role_to_the_master_once_the_switchover_has_had_its_time(
+    world: ScriptedCluster,
+    context: Callable[..., ActionContext],
+    monkeypatch: pytest.MonkeyPatch,
+    in_s: float,
+    score: str | None,
+) -> None:
+    """Or a cordon of the master's node would have it asked again and again, and nobody take writes."""
+
+    def is_busy(*_: object, **__: object) -> None:
+        raise NotYet("its receiving thread does not stop")
+
+    master = started(world, context, master=0)
+    master.record.update(lambda _: SetRecord(master=0, handover=Handover(0, "", time.time() + in_s)).to_json())
+    monkeypatch.setattr(mariadb_replicated, "promote", is_busy)
+    replica = replace(master, instance="db:1", node="n2", meta={**master.meta, "CRM_meta_clone": "1"})
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    result = agent.perform("promote", replica)
+    assert (result.waiting, result.attributes.get("master-db:1")) == (True, score)
