@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import structlog
 
-from hamgr.cib import history
+from hamgr.cib import history, scores
 from hamgr.cib.history import Result
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Started
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.seeding import seed_anew
@@ -32,7 +32,7 @@ from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.controller.tree import whole_of
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import AILING, PREFIXES, SAVED, SEED, is_in_step, without_attributes
+from hamgr.executor.sets import AILING, PREFIXES, SAVED, SEED, is_in_step, promotion_score, without_attributes
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
@@ -138,10 +138,21 @@ class OperationResults:
             self._refusals.end(result.op.name)
         if result.op.task == "promote" and not executed.failed:
             self._end_orders(result.op.name, node)
+            self._outrank(result)
         failed = has_failed(executed)
         self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
         if was_degraded and not failed and not history.is_degraded(self._cluster_state.state(node), name):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
+
+    def _outrank(self, promoted: OpResult) -> None:
+        """The last master of a set has its score as such until its next monitor, and would take the role back."""
+        name = promoted.op.name
+        (attribute,) = promotion_score(name, None)
+        best = scores.parse(promoted.attributes.get(attribute))
+        for peer in self._parts.peers.of(base_of(name)) if number_of(name) is not None else ():
+            if peer.instance != name and peer.node and peer.score >= best > 1:
+                lowered = promotion_score(peer.instance, 1)
+                self._cluster_state.set_state(history.set_attributes(self._cluster_state.state(peer.node), lowered))
 
     def _start_in_doubt(self, executed: Result) -> Started | None:
         """Of a probe that has found an instance whose history was dropped: with what that was started, if known."""

@@ -9,34 +9,36 @@ Nor do they change places: see `NO_SHUFFLE`.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
+from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of
-from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Resource
+from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resource
 from hamgr.cib.records import replace
+from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import is_unique, numbers, tree
 
 
 def spread(cib: Cib) -> Cib:
     """The configuration with clone-node-max as the nodes of this moment want it; a higher one of the file's stays."""
-    if not any(_has_own_disks(top) for top in cib.resources):
+    sets = {top.id: top for top in cib.resources if isinstance(top, Clone) and _has_own_disks(top)}
+    if not sets:
         return cib
     usable = _usable(cib)
     barred = _barred(cib)
     return replace(
         cib,
-        resources=tuple(
-            _spread(top, cib, usable, barred) if isinstance(top, Clone) and _has_own_disks(top) else top
-            for top in cib.resources
-        ),
+        resources=tuple(_spread(sets[top.id], cib, usable, barred) if top.id in sets else top for top in cib.resources),
+        constraints=(*cib.constraints, *(one for clone in sets.values() for one in _first_places(clone, cib))),
     )
 
 
 def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str, Collection[str]]) -> Clone:
     names = {part.id for part in tree(clone)}
-    closed: set[str] = set()
+    closed = {node.name for node in cib.nodes if _is_in(node, "maintenance")}
+    closed -= _hosts(cib, names) if closed else set()  # what is there stays, and nothing comes
     for resource, nodes in barred.items():
         if base_of(resource) in names and not set(usable) <= set(nodes):  # what can be nowhere says nothing of nodes
             closed |= set(nodes)
@@ -60,12 +62,33 @@ def _has_own_disks(resource: Resource) -> bool:
 def _usable(cib: Cib) -> frozenset[str]:
     """The nodes that take part and are not in standby."""
     up = {state.name for state in cib.node_states if state.in_ccm and state.crmd and state.join == "member"}
-    return frozenset(node.name for node in cib.nodes if node.name in up and not _in_standby(node))
+    return frozenset(node.name for node in cib.nodes if node.name in up and not _is_in(node, "standby"))
 
 
-def _in_standby(node: Node) -> bool:
+def _is_in(node: Node, mode: str) -> bool:
     values = {name: value for one in reversed(node.attributes) for name, value in one.pairs}
-    return is_true(values.get("standby"))
+    return is_true(values.get(mode))
+
+
+def _hosts(cib: Cib, names: Collection[str]) -> set[str]:
+    """The nodes on which an instance of one of these resources is active."""
+    return {
+        state.name
+        for state in cib.node_states
+        if any(base_of(entry.id) in names and history.is_active(entry) for entry in state.resources)
+    }
+
+
+def _first_places(clone: Clone, cib: Cib) -> Iterator[Location]:
+    """A new set begins with its instance 0 as the master: that is started where it may be promoted, if nothing else
+    speaks for a node."""
+    names = {part.id for part in tree(clone)}
+    bans = (one for one in cib.constraints if isinstance(one, Location) and one.role == PROMOTED and one.score < 0)
+    closed = {one.node for one in bans if one.rsc in names}
+    if closed and not _hosts(cib, names):
+        first = next(f"{part.id}:0" for part in tree(clone) if isinstance(part, Primitive))
+        others = (node.name for node in cib.nodes if node.name not in closed)
+        yield from (Location(f"{clone.id}-first-master-on-{node}", first, node=node, score=1) for node in others)
 
 
 def _barred(cib: Cib) -> Mapping[str, Collection[str]]:

@@ -9,13 +9,17 @@ from hamgr.api.exits import Exit
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Clone, Primitive
+from hamgr.cib.records import replace
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.overrides import Order, Signature
+from hamgr.controller.state.foresight import obstacle, places
+from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.scheduler import schedule
+from hamgr.scheduler.simulator import execute
 
 
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
@@ -32,6 +36,8 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
         orders += [Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)]
     overrides = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
     overrides = overrides.switch(clone, chosen.node, until).ordered(*orders)
+    if before is not None and not before.lost and not order.accept_loss:
+        _require_lasting(parts, overrides, clone, before, chosen)
     signature = Signature(by, round(parts.now(), 3))
     parts.cluster_state.set_overrides(overrides.signed(parts.cluster_state.overrides, signature))
     loss = ", even if that loses acknowledged data" if order.accept_loss else ""
@@ -43,6 +49,25 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     )
     parts.transitions.reschedule(f"{by} asked for a switchover")
     return api.Switched(chosen.instance, chosen.node, "" if before is None else before.instance)
+
+
+def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> None:
+    """Raises Refusal where constraints would keep the role from the chosen instance, or take it back at once."""
+    now, cib = int(parts.now()), parts.cluster.cib(overrides=ordered)
+    paper = execute(cib, schedule(cib, now), now).cib
+    if places(paper, now).get(before.instance, {}).get(before.node) == PROMOTED:
+        why = obstacle(cib, clone, chosen.node, PROMOTED, now)
+        raise Refusal(
+            f"{chosen.instance} on {chosen.node} would not be promoted: {why}; `hamgr why {clone}`", Exit.ERROR
+        )
+    for peer, score in ((before, chosen.score), (chosen, before.score)):
+        state = history.set_attributes(history.node_state(paper, peer.node), promotion_score(peer.instance, score))
+        paper = history.with_node_state(paper, state)
+    left = ordered.switched(cib, clone, chosen.node).promoted(clone, base_of(chosen.instance))
+    then = schedule(replace(parts.cluster.cib(overrides=left), node_states=paper.node_states), now)
+    if any(line.action == "demote" and line.resource == chosen.instance for line in then.summary):
+        told = f"the role would leave {chosen.node} again at once, for a constraint or a cordon (`hamgr why {clone}`)"
+        raise Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.ERROR)
 
 
 def _with_roles(parts: Parts, resource: str) -> tuple[str, str]:

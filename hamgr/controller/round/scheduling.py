@@ -26,7 +26,7 @@ from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.graph import walkable
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
-from hamgr.controller.transition.probing import is_probe, probes_first
+from hamgr.controller.transition.probing import before_promotions, is_probe, probes_first
 from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
@@ -289,7 +289,8 @@ class Scheduling:
     def _ordered(self, transition: Transition) -> Transition:
         """The transition with what else has to wait in it."""
         states = [self._cluster_state.state(node) for node in self._cluster_state.memberships]
-        edges = extra_edges(transition, states, self._cluster.configured)
+        configured = self._cluster.configured
+        edges = (*extra_edges(transition, states, configured), *before_promotions(transition, configured.unique))
         return replace(transition, edges=(*transition.edges, *edges))
 
     def _waits_for_first_members(self) -> bool:

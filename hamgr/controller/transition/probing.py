@@ -7,7 +7,7 @@ restart), so that such a plan is not made. Pure: transition in, transition out.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of
@@ -41,6 +41,14 @@ def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Tran
         edges=tuple(edge for edge in transition.edges if edge[1] not in behind),
         summary=tuple(line for line in transition.summary if line.task or line.resource not in waiting),
     )
+
+
+def before_promotions(transition: Transition, unique: Mapping[str, bool]) -> Iterator[tuple[int, int]]:
+    """Edges from the probes of a set's instances to its promotion: one of them may find the master. Pacemaker has only
+    a start wait for them. unique: by primitive, whether its clone is globally unique."""
+    for promotion in (a for a in transition.actions if a.task == "promote" and unique.get(base_of(a.resource))):
+        ours = (action for action in transition.actions if base_of(action.resource) == base_of(promotion.resource))
+        yield from ((action.id, promotion.id) for action in ours if is_probe(action))
 
 
 def is_probe(action: GraphAction) -> bool:

@@ -95,7 +95,7 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
     available = sum(1 for node in rsc.allowed if node.is_available())
     optimal = max(1, maximum // available) if available else 1
     if is_true(rsc.meta.get(NO_SHUFFLE)):
-        _keep_places(work, rsc, children, counts, optimal, maximum < available, per_host)
+        _keep_places(work, rsc, children, counts, min(optimal, per_host), maximum < available, per_host)
     assigned = sum(counts.values())
     for child in children:
         if assigned >= maximum:

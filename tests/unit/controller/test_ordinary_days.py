@@ -15,50 +15,16 @@ from contextlib import suppress
 from random import Random
 
 import pytest
+from fixtures.day_world import Day
 from fixtures.leader_world import NODES
-from fixtures.stepped_world import GROUP, SET, Stepped
+from fixtures.stepped_world import GROUP, SET
 
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.executor.ocf import ExecStatus, Ocf
-from hamgr.executor.operations import Op
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
 TEXTS = (GROUP + "constraints:\n", SET, SET.replace("clone-max: 2", "clone-max: 3"))
 LOCATIONS = ("resource: a", "resource: a, role: Promoted", "resource: svc")
-
-
-class Day(Stepped):
-    """Its monitors tell of a failure for as long as it lasts, and whenever that changes."""
-
-    def __post_init__(self) -> None:
-        self.sick: set[tuple[str, str]] = set()
-        self.said: dict[Op, int] = {}
-        super().__post_init__()
-
-    def _seen(self, where: tuple[str, str]) -> int:
-        if where not in self.sick & self.truth:
-            return super()._seen(where)
-        return Ocf.FAILED_PROMOTED if where in self.promoted else Ocf.ERR_GENERIC
-
-    def _happen(self, op: Op) -> None:
-        if op.task == "stop":
-            self.sick.discard((op.name, op.node))
-        super()._happen(op)
-
-    def end(self, op: Op, rc: int | None = None, status: ExecStatus = ExecStatus.DONE) -> None:
-        self.said[op.identity] = self._seen((op.name, op.node))
-        super().end(op, rc, status)
-
-    def advance(self, seconds: float = 0.2) -> None:
-        for op in self.executor.recurring():
-            seen = self._seen((op.name, op.node))
-            if op not in self.executor.in_flight and self.said.setdefault(op.identity, seen) != seen:
-                self.said[op.identity] = seen
-                self.report(op, seen)
-        super().advance(seconds)
-        for record in list(self.fencer.running.values()):
-            self.fenced(record)
 
 
 def some_file(chance: Random) -> str:

@@ -1,0 +1,87 @@
+"""A set beside constraints, maintenance and too little room: who is promoted, and what is left where it is."""
+
+from __future__ import annotations
+
+import pytest
+from fixtures.day_world import SetDay, file_with
+
+from hamgr.controller.requests.refusal import Refusal
+
+
+def prefers(node: str, score: int | str, what: str = "a") -> str:
+    return f"location: {{resource: {what}, node: {node}, score: {score}}}"
+
+
+def day_with(*features: str, standby: tuple[str, ...] = ()) -> SetDay:
+    day = SetDay(file_with(*features))
+    day.rest()
+    for node in standby:
+        day.order("standby", node=node, on=True)
+        day.rest()
+    day.trace.clear()
+    return day
+
+
+def done(day: SetDay, what: str | tuple[str, ...]) -> list[str]:
+    day.rest()
+    return [line for line in day.trace if line.startswith(what)]
+
+
+def test_a_refresh_promotes_nobody_beside_a_master_in_maintenance() -> None:
+    day = day_with("pair")
+    day.order("switchover", resource="a")
+    day.rest()
+    day.order("maintenance", node=day.masters()[0][1], on=True)
+    day.rest()
+    day.order("cleanup", everything=True)
+    day.rest()
+    assert not day.violations
+
+
+def test_a_set_comes_to_rest_where_there_is_no_room_for_all_instances() -> None:
+    day = day_with("three", "room", standby=("n2", "n3"))
+    assert day.where("svc") == ["n1"]
+
+
+def test_the_sound_replica_is_promoted_and_not_moved_to_the_failed_masters_node() -> None:
+    day = day_with("pair", prefers("n2", 500))
+    day.sick.add(("db:0", "n2"))
+    day.fails = "start"
+    assert done(day, ("stop db:1", "promote db"))[:1] == ["promote db:1@n3"]
+
+
+@pytest.mark.parametrize("base", ["pair", "three"])
+def test_a_preferred_node_that_is_back_gets_a_replica_and_the_master_stays(base: str) -> None:
+    day = day_with(base, prefers("n2", 500), standby=("n1", "n2"))
+    day.order("standby", node="n2", on=False)
+    assert done(day, "demote db") == []
+
+
+def test_the_old_masters_last_score_does_not_undo_a_switchover() -> None:
+    day = day_with("pair", prefers("n2", 50), "app", "order: {first: svc, then: app}")
+    day.order("switchover", resource="a")
+    assert done(day, "promote db") == ["promote db:1@n3"]
+
+
+def test_a_switchover_that_the_file_would_undo_at_once_is_refused() -> None:
+    day = day_with("pair", prefers("n2", 5000, "a, role: Promoted"))
+    with pytest.raises(Refusal, match="would leave n3 again at once"):
+        day.order("switchover", resource="a")
+
+
+def test_a_switchover_to_a_node_from_which_the_role_is_banned_is_refused() -> None:
+    day = day_with("pair", prefers("n3", "-INFINITY", "a, role: Promoted"))
+    with pytest.raises(Refusal, match="db:1 on n3 would not be promoted"):
+        day.order("switchover", resource="a")
+
+
+def test_a_new_set_begins_though_its_role_is_banned_from_a_node() -> None:
+    assert day_with("pair", prefers("n2", "-INFINITY", "a, role: Promoted")).masters()
+
+
+@pytest.mark.parametrize("what", ["demote db", "stop db"])
+def test_a_node_that_is_back_but_in_maintenance_disturbs_no_instance(what: str) -> None:
+    day = day_with("pair", standby=("n1", "n2"))
+    day.order("maintenance", node="n1", on=True)
+    day.order("standby", node="n1", on=False)
+    assert done(day, what) == []
