@@ -103,6 +103,7 @@ from hamgr_agents.sql import (
 _HEIR, _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 100, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
+_GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
 _START_S = 120.0
@@ -181,12 +182,14 @@ class _Known:
 @dataclass(frozen=True, slots=True)
 class _Refusal:
     """That an instance was not promoted, in favor of the instance ``better``. until: on the context's clock.
-    by_order: though an operator had accepted a loss. has_more: as in `recovery.Refuse`."""
+    by_order: though an operator had accepted a loss. has_more: as in `recovery.Refuse`. promoted_by: it is over then,
+    too, unless that instance is promoted."""
 
     better: int
     until: float
     by_order: bool = False
     has_more: bool = False
+    promoted_by: float = inf
 
 
 class ReplicatedMariaDbAgent(MariaDbAgent):
@@ -663,7 +666,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         if refusal is None or (self._accepted_by(ctx) and not refusal.by_order):
             return False
         lost = any(peer.lost for peer in ctx.peers if peer.number == refusal.better)
-        if refusal.until > ctx.clock() and not lost and any(self._running(ctx, refusal.better)):
+        is_promoted = any(peer.role == PROMOTED for peer in ctx.peers if peer.number == refusal.better)
+        until = refusal.until if is_promoted else min(refusal.until, refusal.promoted_by)
+        if until > ctx.clock() and not lost and any(self._running(ctx, refusal.better)):
             return True
         with self._guard:
             self._refused.pop(ctx.instance, None)
@@ -694,14 +699,14 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def _not_promoted(self, ctx: ActionContext, refused: Refused, accepted_by: str) -> ActionResult:
         """It is asked again, unless another instance is to be promoted in its place."""
-        better = refused.better
-        if better is None and not accepted_by:
-            better = self._handing_over(ctx)
+        better, promoted_by = refused.better, inf
+        if better is None and not accepted_by:  # a constraint may keep the role from that one
+            better, promoted_by = self._handing_over(ctx), ctx.clock() + _GIVES_WAY_S
         if better is None:
             return waiting(str(refused))
         until = ctx.clock() + _REFUSED_S
         with self._guard:
-            self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more)
+            self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more, promoted_by)
         scores = promotion_score(ctx.instance, _NEVER)
         return ActionResult(Ocf.ERR_GENERIC, str(refused), attributes=scores, waiting=True)
 
@@ -713,8 +718,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return None
         if record.master is None or record.master == ctx.number or record.handover is None:
             return None
-        is_over = time.time() >= record.handover.until
-        return record.master if is_over and any(self._running(ctx, record.master)) else None
+        is_lost = any(peer.lost for peer in ctx.peers if peer.number == record.master)
+        runs = not is_lost and any(self._running(ctx, record.master))
+        return record.master if runs and time.time() >= record.handover.until else None
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""
