@@ -37,7 +37,8 @@ WHEN: Mapping[int, str] = {
     Exit.NO_PERMISSION: "etcd or the API server turned us away: user, password, rights; the cluster file is kept "
     "in a ConfigMap",
     Exit.CONFIG: "wrong settings, cluster file, certificates or kubeconfig; another live hamgrd holds this node's "
-    "name; command and leader of versions that do not understand each other",
+    "name; command and leader of versions that do not understand each other; a switchover that constraints would "
+    "take back at once",
     Exit.NO_OBJECT: "there is no such resource, pod or cluster",
     Exit.TIMEOUT: "no answer in time (20 s; `fence`: `--timeout`). A request that no leader has taken is called off, "
     "also by Ctrl-C; one that was taken may still be carried out, and the message says so",

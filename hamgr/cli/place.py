@@ -72,8 +72,11 @@ def _order(ctx: click.Context, kind: type[Move | Ban], resource: str, node: str,
             click.echo(happens)
         more = {} if seen is None else plain(seen)
         if live is not None and seen is not None and _is_switchover(live, request, seen):
-            _, away_s = switch(store, Switchover(resource, node), given["output"])  # first: a failure leaves nothing
-            more = {**more, "away_s": away_s}
+            try:  # first: a failure leaves nothing
+                more = {**more, "away_s": switch(store, Switchover(resource, node), given["output"])[1]}
+            except CommandError as error:
+                if error.code != Exit.CONFIG:  # else only the move itself outweighs what keeps the role where it is
+                    raise
         said = partial(_said, request, "" if happens or seen is None else "nothing has to move for it: ")
         carry_out_through(store, request, said, given["output"], given["wait_s"], **more)
     finally:

@@ -32,7 +32,16 @@ from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.controller.tree import whole_of
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import AILING, PREFIXES, SAVED, SEED, is_in_step, promotion_score, without_attributes
+from hamgr.executor.sets import (
+    AILING,
+    PREFIXES,
+    SAVED,
+    SEED,
+    UNPROMOTED,
+    is_in_step,
+    promotion_score,
+    without_attributes,
+)
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
@@ -150,7 +159,7 @@ class OperationResults:
         (attribute,) = promotion_score(name, None)
         best = scores.parse(promoted.attributes.get(attribute))
         for peer in self._parts.peers.of(base_of(name)) if number_of(name) is not None else ():
-            if peer.instance != name and peer.node and peer.score >= best > 1:
+            if peer.instance != name and peer.role == UNPROMOTED and peer.score >= best > 1:
                 lowered = promotion_score(peer.instance, 1)
                 self._cluster_state.set_state(history.set_attributes(self._cluster_state.state(peer.node), lowered))
 

@@ -13,7 +13,7 @@ from hamgr.cib.records import replace
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.foresight import obstacle, places
+from hamgr.controller.state.foresight import places
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
@@ -36,7 +36,7 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
         orders += [Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)]
     overrides = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
     overrides = overrides.switch(clone, chosen.node, until).ordered(*orders)
-    if before is not None and not before.lost and not order.accept_loss:
+    if before is not None and not (before.lost or order.accept_loss) and parts.cluster.configured.unique.get(primitive):
         _require_lasting(parts, overrides, clone, before, chosen)
     signature = Signature(by, round(parts.now(), 3))
     parts.cluster_state.set_overrides(overrides.signed(parts.cluster_state.overrides, signature))
@@ -53,13 +53,18 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
 
 def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> None:
     """Raises Refusal where constraints would keep the role from the chosen instance, or take it back at once."""
+    for node in filter(parts.cluster.in_maintenance, (before.node, chosen.node)):
+        raise Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
     now, cib = int(parts.now()), parts.cluster.cib(overrides=ordered)
     paper = execute(cib, schedule(cib, now), now).cib
-    if places(paper, now).get(before.instance, {}).get(before.node) == PROMOTED:
-        why = obstacle(cib, clone, chosen.node, PROMOTED, now)
-        raise Refusal(
-            f"{chosen.instance} on {chosen.node} would not be promoted: {why}; `hamgr why {clone}`", Exit.ERROR
+    there = places(paper, now)
+    if PROMOTED in there.get(before.instance, {}).values() and PROMOTED not in there.get(chosen.instance, {}).values():
+        why = (
+            "it is on the master's node, and the role is moved by node"
+            if chosen.node == before.node
+            else "a ban or a score of INFINITY keeps the role from it, or something of the set is not managed"
         )
+        raise Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
     for peer, score in ((before, chosen.score), (chosen, before.score)):
         state = history.set_attributes(history.node_state(paper, peer.node), promotion_score(peer.instance, score))
         paper = history.with_node_state(paper, state)
@@ -67,7 +72,7 @@ def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer,
     then = schedule(replace(parts.cluster.cib(overrides=left), node_states=paper.node_states), now)
     if any(line.action == "demote" and line.resource == chosen.instance for line in then.summary):
         told = f"the role would leave {chosen.node} again at once, for a constraint or a cordon (`hamgr why {clone}`)"
-        raise Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.ERROR)
+        raise Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.CONFIG)
 
 
 def _with_roles(parts: Parts, resource: str) -> tuple[str, str]:

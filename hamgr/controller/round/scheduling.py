@@ -289,8 +289,7 @@ class Scheduling:
     def _ordered(self, transition: Transition) -> Transition:
         """The transition with what else has to wait in it."""
         states = [self._cluster_state.state(node) for node in self._cluster_state.memberships]
-        configured = self._cluster.configured
-        edges = (*extra_edges(transition, states, configured), *before_promotions(transition, configured.unique))
+        edges = (*extra_edges(transition, states, self._cluster.configured), *before_promotions(transition, states))
         return replace(transition, edges=(*transition.edges, *edges))
 
     def _waits_for_first_members(self) -> bool:

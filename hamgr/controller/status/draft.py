@@ -116,7 +116,7 @@ class Draft:
             unwatched = [node.name for node in rsc.running_on if rsc.maintenance or node.maintenance]
             if not unwatched or self.cache is None or rsc.primitive is None:
                 continue
-            if MAKE_PODS.isdisjoint(values_of(rsc.primitive)):
+            if rsc.recorded.start_pending or MAKE_PODS.isdisjoint(values_of(rsc.primitive)):
                 continue
             there = {node_of(pod) for pod in self._pods(rsc) if not (is_terminating(pod) or has_ended(pod))}
             for node in (each for each in unwatched if each not in there):

@@ -7,10 +7,12 @@ restart), so that such a plan is not made. Pure: transition in, transition out.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
+from hamgr.cib import history
 from hamgr.cib.instances import base_of
+from hamgr.cib.model import NodeState
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -43,12 +45,15 @@ def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Tran
     )
 
 
-def before_promotions(transition: Transition, unique: Mapping[str, bool]) -> Iterator[tuple[int, int]]:
-    """Edges from the probes of a set's instances to its promotion: one of them may find the master. Pacemaker has only
-    a start wait for them. unique: by primitive, whether its clone is globally unique."""
-    for promotion in (a for a in transition.actions if a.task == "promote" and unique.get(base_of(a.resource))):
-        ours = (action for action in transition.actions if base_of(action.resource) == base_of(promotion.resource))
-        yield from ((action.id, promotion.id) for action in ours if is_probe(action))
+def before_promotions(transition: Transition, states: Iterable[NodeState]) -> Iterator[tuple[int, int]]:
+    """Edges to a promotion from the probes of instances that ran until their history was dropped: one of them may find
+    the master. Pacemaker has only a start wait for them."""
+    promotions = [action for action in transition.actions if action.kind == "rsc" and action.task == "promote"]
+    if not promotions:
+        return
+    ran = {(entry.id, state.name) for state in states for entry in state.resources if history.is_unprobed(entry)}
+    for probe in (action for action in transition.actions if is_probe(action) and (action.entry, action.node) in ran):
+        yield from ((probe.id, each.id) for each in promotions if base_of(each.resource) == base_of(probe.resource))
 
 
 def is_probe(action: GraphAction) -> bool:

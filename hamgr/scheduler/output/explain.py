@@ -38,6 +38,7 @@ _BANS = frozenset(
 _STEPS = _BANS | {
     "clone-node-max",
     "location",
+    "no-shuffle",
     "promotion-preference",
     "stickiness",
     "to-be-stopped",

@@ -72,6 +72,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "migration-threshold": lambda r: "it has failed there as often as migration-threshold allows (then: hamgr cleanup)",
     "not-managed": lambda r: "it is not managed and runs there",
     "on-fail-migrate": lambda r: "it failed there, and on-fail=migrate",
+    "no-shuffle": lambda r: "it stays until all instances are well, each on a node of its own",
     "orphan": lambda r: "it is no longer configured",
     "promotion-preference": lambda r: "its promotion score there",
     "shutdown-lock": lambda r: "it waits for another node, which was shut down in good order (shutdown-lock)",

@@ -146,7 +146,7 @@ def _keep_places(
             if work.explain:
                 work.because("clone-node-max", child, other, score=-INFINITY)
         for part in () if may_leave else child.leaves():
-            node_scores.prefer(work, part, node, INFINITY, "stickiness")
+            node_scores.prefer(work, part, node, INFINITY, "no-shuffle")
         _assign_instance(work, clone, child, node, counts, all_colocations, per_host)
         may_leave = may_leave and child.assigned_to is node
 

@@ -2,9 +2,18 @@
 
 from __future__ import annotations
 
-import pytest
-from fixtures.day_world import SetDay, file_with
+import io
+from dataclasses import asdict
 
+import pytest
+from click.testing import CliRunner
+from fixtures.day_world import SetDay, file_with
+from fixtures.leader_world import cluster_file
+
+from hamgr.api import requests as api
+from hamgr.cli import place
+from hamgr.cli.exits import CommandError
+from hamgr.cli.live import Live
 from hamgr.controller.requests.refusal import Refusal
 
 
@@ -75,6 +84,14 @@ def test_a_switchover_to_a_node_from_which_the_role_is_banned_is_refused() -> No
         day.order("switchover", resource="a")
 
 
+@pytest.mark.parametrize("node", ["n2", "n3"])
+def test_so_is_one_from_or_to_a_node_in_maintenance(node: str) -> None:
+    day = day_with("pair")
+    day.order("maintenance", node=node, on=True)
+    with pytest.raises(Refusal, match=f"`hamgr maintenance off {node}`"):
+        day.order("switchover", resource="a")
+
+
 def test_a_new_set_begins_though_its_role_is_banned_from_a_node() -> None:
     assert day_with("pair", prefers("n2", "-INFINITY", "a, role: Promoted")).masters()
 
@@ -85,3 +102,37 @@ def test_a_node_that_is_back_but_in_maintenance_disturbs_no_instance(what: str) 
     day.order("maintenance", node="n1", on=True)
     day.order("standby", node="n1", on=False)
     assert done(day, what) == []
+
+
+def test_a_slow_probe_on_a_node_that_has_just_joined_holds_up_no_promotion() -> None:
+    day = day_with("pair")
+    day.lose("n1")
+    day.rest()
+    day.order("switchover", resource="a")
+    day.after("demote db:0")
+    day.join("n1")
+    for _ in range(40):
+        day.advance(0.3)
+        for op in list(day.executor.in_flight):
+            if op in day.executor.in_flight and (op.node, op.task, op.resource) != ("n1", "monitor", "db"):
+                day.end(op)
+    assert (day.masters(), day.where("svc")) == ([("db:1", "n3")], ["n3"])
+
+
+def test_a_move_of_the_role_outweighs_what_a_switchover_is_refused_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    day = day_with("pair", prefers("n2", 5000))
+
+    def order(_store: object, request: api.Switchover | api.Move, *_: object, **__: object) -> None:
+        try:
+            day.order(request.kind, **asdict(request))
+        except Refusal as refusal:
+            raise CommandError(str(refusal), refusal.code) from None
+
+    live = Live({}, cluster_file(day.text, day.agents.specs()), day.cluster_state, "n1", int(day.time))
+    monkeypatch.setattr(place, "target", lambda _: None)
+    monkeypatch.setattr(place, "open_store", lambda _: io.StringIO())
+    monkeypatch.setattr(place, "read_live", lambda _: live)
+    monkeypatch.setattr(place, "switch", order)
+    monkeypatch.setattr(place, "carry_out_through", order)
+    assert CliRunner().invoke(place.move, ["a", "n3", "--promoted"]).exception is None
+    assert done(day, "promote db") == ["promote db:1@n3"]
