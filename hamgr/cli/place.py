@@ -114,7 +114,8 @@ def _is_switchover(live: Live, request: Move | Ban, seen: Foresight) -> bool:
 
 
 def _said(request: Move | Ban, before: str, answer: Constrained) -> str:
-    what = f"{before}{request.resource} {'prefers' if isinstance(request, Move) else 'stays off'} {request.node}"
+    whose = f"the promoted role of {request.resource}" if request.role else request.resource
+    what = f"{before}{whose} {'prefers' if isinstance(request, Move) else 'stays off'} {request.node}"
     if request.once:
         return f"{what} until that is done; then it is undone by itself"
     until = f" until {day_and_time(answer.until)[:19]}" if answer.until else ""

@@ -29,15 +29,25 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     clone, primitive = _with_roles(parts, order.resource)
     peers = parts.peers.of(primitive)
     before = next((peer for peer in peers if peer.role == PROMOTED), None)
-    chosen = _chosen(peers, order)
     until = parts.now() + order.timeout_s
-    orders = [Order(primitive, "switchover", "", until)]
-    if order.accept_loss:
-        orders += [Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)]
-    overrides = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
-    overrides = overrides.switch(clone, chosen.node, until).ordered(*orders)
+    earlier = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
+
+    def to(peer: Peer) -> Overrides:
+        return earlier.switch(clone, peer.node, until).ordered(Order(primitive, "switchover", "", until))
+
+    refused: dict[str, Refusal] = {}
     if before is not None and not (before.lost or order.accept_loss) and parts.cluster.configured.unique.get(primitive):
-        _require_lasting(parts, overrides, clone, before, chosen)
+        asked = [peer for peer in peers if peer.role == UNPROMOTED and not peer.lost and order.node in ("", peer.node)]
+        refused = {
+            peer.instance: why for peer in asked if (why := _would_not_last(parts, to(peer), clone, before, peer))
+        }
+        if refused and len(refused) == len(asked):
+            raise refused[asked[0].instance]
+    chosen = _chosen([peer for peer in peers if peer.instance not in refused], order)
+    overrides = to(chosen)
+    if order.accept_loss:
+        loses = Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)
+        overrides = overrides.ordered(*loses)
     signature = Signature(by, round(parts.now(), 3))
     parts.cluster_state.set_overrides(overrides.signed(parts.cluster_state.overrides, signature))
     loss = ", even if that loses acknowledged data" if order.accept_loss else ""
@@ -51,10 +61,12 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     return api.Switched(chosen.instance, chosen.node, "" if before is None else before.instance)
 
 
-def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> None:
-    """Raises Refusal where constraints would keep the role from the chosen instance, or take it back at once."""
+def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> Refusal | None:
+    """Where constraints would keep the role from a replica, or take it back at once."""
     for node in filter(parts.cluster.in_maintenance, (before.node, chosen.node)):
-        raise Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
+        return Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
+    if chosen.score <= 0:  # its agent says why
+        return None
     now, cib = int(parts.now()), parts.cluster.cib(overrides=ordered)
     paper = execute(cib, schedule(cib, now), now).cib
     there = places(paper, now)
@@ -64,7 +76,7 @@ def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer,
             if chosen.node == before.node
             else "a ban or a score of INFINITY keeps the role from it, or something of the set is not managed"
         )
-        raise Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
+        return Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
     for peer, score in ((before, chosen.score), (chosen, before.score)):
         state = history.set_attributes(history.node_state(paper, peer.node), promotion_score(peer.instance, score))
         paper = history.with_node_state(paper, state)
@@ -72,7 +84,8 @@ def _require_lasting(parts: Parts, ordered: Overrides, clone: str, before: Peer,
     then = schedule(replace(parts.cluster.cib(overrides=left), node_states=paper.node_states), now)
     if any(line.action == "demote" and line.resource == chosen.instance for line in then.summary):
         told = f"the role would leave {chosen.node} again at once, for a constraint or a cordon (`hamgr why {clone}`)"
-        raise Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.CONFIG)
+        return Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.CONFIG)
+    return None
 
 
 def _with_roles(parts: Parts, resource: str) -> tuple[str, str]:

@@ -213,14 +213,17 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
     """What agents have said of the instances that run."""
     attributes = {node.name: node.attributes for node in doc.nodes}
     degraded = {(one.resource, one.node) for one in doc.findings if one.code == RESOURCE_DEGRADED}  # that says it
+    unwatched = {node.name for node in doc.nodes if node.maintenance or doc.maintenance}
     for leaf in doc.leaves():
         for node in leaf.nodes:
             said = attributes.get(node, {})
             for prefix, (code, risk) in _WARNED_OF.items():
                 if why := _said_of(leaf, prefix, said):
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
-            if (why := _said_of(leaf, AILING, said)) and leaf.managed and (leaf.id, node) not in degraded:
-                text = f"{leaf.id} on {node} does not serve: {why}; it is given time to come back in place"
+            is_monitored = not (leaf.maintenance or node in unwatched)
+            if (why := _said_of(leaf, AILING, said)) and is_monitored and (leaf.id, node) not in degraded:
+                then = "it is given time to come back in place" if leaf.managed else "it is not managed"
+                text = f"{leaf.id} on {node} does not serve: {why}; {then}"
                 found = Finding("resource-ailing", text, resource=leaf.id, node=node)
                 is_copy = leaf.role == "Unpromoted"
                 yield found if is_copy else Lasting(replace(found, severity=CRITICAL), until_then=found)

@@ -192,6 +192,9 @@ def test_what_is_given_time_does_not_serve(instance: str) -> None:
     patience = Patience()
     told = [[(f.code, f.severity) for f in patience.settle(assess(ailing, Insight()), now)] for now in (0.0, 60.0)]
     assert told == [[("resource-ailing", WARNING)], [("resource-ailing", CRITICAL)]]
+    unmanaged = replace(ailing, resources=(replace(DB, id=instance, managed=False),))
+    for doc, is_told in ((unmanaged, True), (replace(unmanaged, maintenance=True), False)):  # no monitor would end it
+        assert any(f.code == "resource-ailing" for f in Patience().settle(assess(doc, Insight()), 0.0)) is is_told
 
 
 def test_a_disk_that_nobody_tries_is_a_warning() -> None:

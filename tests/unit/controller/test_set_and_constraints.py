@@ -84,8 +84,17 @@ def test_a_switchover_to_a_node_from_which_the_role_is_banned_is_refused() -> No
         day.order("switchover", resource="a")
 
 
+@pytest.mark.parametrize("banned", ["db:1", "db:2"])
+def test_where_no_node_is_named_it_goes_to_a_replica_that_may_be_promoted(banned: str) -> None:
+    day = day_with("three")
+    day.order("ban", resource="a", node=day.where(banned)[0], role="Promoted")
+    day.order("switchover", resource="a")
+    day.rest()
+    assert [name for name, _ in day.masters()] == list({"db:1", "db:2"} - {banned})
+
+
 @pytest.mark.parametrize("node", ["n2", "n3"])
-def test_so_is_one_from_or_to_a_node_in_maintenance(node: str) -> None:
+def test_a_switchover_from_or_to_a_node_in_maintenance_is_refused(node: str) -> None:
     day = day_with("pair")
     day.order("maintenance", node=node, on=True)
     with pytest.raises(Refusal, match=f"`hamgr maintenance off {node}`"):
