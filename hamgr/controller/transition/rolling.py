@@ -111,6 +111,7 @@ def in_turn(
 
     schedule: asks the scheduler again. refused: of which sets an instance has refused to change its role.
     resting: of which the master has just refused to leave, and stays for now; it may need another one's restart.
+    in_maintenance: whether a node is.
     """
     by_clone: dict[str, set[int]] = defaultdict(set)
     ended: dict[str, set[int]] = defaultdict(set)
