@@ -371,18 +371,20 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         return super()._missing(ctx, pod)
 
     def _copying(self, ctx: ActionContext, pod: Obj) -> str:
-        """From whom a pod would copy, and to which disk. Raises KubeError."""
-        return f"{_donors_of(pod)} to {self._own_disk(ctx)}"
+        """From whom a pod would copy, and to which disk. A donor may be back at its old address. Raises KubeError."""
+        return f"{_donors_of(pod)}, of which {sorted(self._running_donors(ctx, pod))} run, to {self._own_disk(ctx)}"
+
+    def _running_donors(self, ctx: ActionContext, pod: Obj) -> set[str]:
+        """Of those whom a pod was told to ask."""
+        running = (each for peer in ctx.peers if not peer.lost for each in self._running(ctx, peer.number))
+        return {_donor_at(ctx, address_of(each)) for each in running}.intersection(_donors_of(pod).split())
 
     def _is_without_donor(self, ctx: ActionContext, pod: Obj) -> bool:
         """Whether the pod has not got its data, and none of those runs whom it was told to ask."""
         code, donors = _preparation_exit(pod), _donors_of(pod)
         if donors == NOBODY:
             return code == EMPTY
-        if not code or not donors:
-            return False
-        running = (each for peer in ctx.peers if not peer.lost for each in self._running(ctx, peer.number))
-        return {_donor_at(ctx, address_of(each)) for each in running}.isdisjoint(donors.split())
+        return bool(code and donors) and not self._running_donors(ctx, pod)
 
     def _prepared(self, ctx: ActionContext, pod: Obj) -> tuple[float, float]:
         """When the pod's data were seen to be prepared, first and last; both are now where that has just begun."""

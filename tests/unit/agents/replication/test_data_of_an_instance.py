@@ -279,7 +279,7 @@ def test_an_empty_disk_waits_for_somebody_to_copy_from(monkeypatch: pytest.Monke
     """Its start failed, and it was banned from one node after the other."""
     now, disk, agent, pod, ended = [1000.0], ["a"], ReplicatedMariaDbAgent(), starting(prepares=False), []
     monkeypatch.setattr(agent, "_own_disk", lambda _ctx: disk[0])
-    kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid))
+    kube = SimpleNamespace(delete=lambda _path, uid, **_: ended.append(uid), list=lambda *_, **_more: [])
     ctx = replace(context(Record(master=0)), kube=kube, cache=kube, clock=lambda: now[0])  # type: ignore[arg-type]
     pod["metadata"]["annotations"] = {ANNOTATION_DONORS: NOBODY}
     pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = EMPTY
@@ -313,6 +313,9 @@ def test_a_start_whose_donor_was_lost_waits_for_another(
     pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = EMPTY
     agent._progress(ctx, pod, judge_pod(pod))
     assert (ended, "runs no more" in agent._missing(ctx, pod)) == ((["u"], True) if waits else ([], False))
+    master["status"]["podIP"] = "10.0.0.1"  # it was restarted, and has got its old address
+    assert not agent._missing(ctx, pod)
+    master["status"]["podIP"] = runs_at
     pod["metadata"]["annotations"][ANNOTATION_DONORS] = "10.0.0.9:4444"
     assert not agent._missing(ctx, pod)
 
