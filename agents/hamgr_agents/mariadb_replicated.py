@@ -667,10 +667,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             refusal = self._refused.get(ctx.instance)
         if refusal is None or (self._accepted_by(ctx) and not refusal.by_order):
             return False
-        lost = any(peer.lost for peer in ctx.peers if peer.number == refusal.better)
         is_promoted = any(peer.role == PROMOTED for peer in ctx.peers if peer.number == refusal.better)
         until = refusal.until if is_promoted else min(refusal.until, refusal.promoted_by)
-        if until > ctx.clock() and not lost and any(self._running(ctx, refusal.better)):
+        if until > ctx.clock() and self._is_up(ctx, refusal.better):
             return True
         with self._guard:
             self._refused.pop(ctx.instance, None)
@@ -720,9 +719,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return None
         if record.master is None or record.master == ctx.number or record.handover is None:
             return None
-        is_lost = any(peer.lost for peer in ctx.peers if peer.number == record.master)
-        runs = not is_lost and any(self._running(ctx, record.master))
-        return record.master if runs and time.time() >= record.handover.until else None
+        return record.master if self._is_up(ctx, record.master) and time.time() >= record.handover.until else None
+
+    def _is_up(self, ctx: ActionContext, number: int) -> bool:
+        """Whether an instance has a pod that can be asked, on a node that is not lost."""
+        return not any(peer.lost for peer in ctx.peers if peer.number == number) and any(self._running(ctx, number))
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""

@@ -42,13 +42,13 @@ from hamgr.controller.round.node_monitor import NodeMonitor
 from hamgr.controller.round.scheduling import SchedulerFailed, Scheduling
 from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference, Standbys
-from hamgr.controller.state.cluster import attributes_of
 from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import InFlight
 from hamgr.controller.state.start_records import StartRecords
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.tree import attributes_of
 from hamgr.executor.operations import Op, OpResult
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE

@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields, is_dataclass
 
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of, for_instance
-from hamgr.cib.model import Bundle, Cib, Clone, DateExpression, Group, NvSet, Primitive, Resource
+from hamgr.cib.model import Bundle, Cib, Clone, DateExpression, Group, Node, NvSet, Primitive, Resource
 from hamgr.cib.records import replace
 
 
@@ -130,3 +130,8 @@ def _has_date(part: object) -> bool:
     if is_dataclass(part):
         return any(_has_date(getattr(part, field.name)) for field in fields(part))
     return isinstance(part, tuple) and any(map(_has_date, part))
+
+
+def attributes_of(node: Node) -> dict[str, str]:
+    """A node's permanent attributes."""
+    return {name: value for nvset in reversed(node.attributes) for name, value in nvset.pairs}

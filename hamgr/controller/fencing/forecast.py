@@ -15,9 +15,9 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.fencing.levels import fencing_config
 from hamgr.controller.fencing.released import proofs_needed, waiting_for_it
 from hamgr.controller.fencing.targets import claims, patterns
-from hamgr.controller.state.cluster import attributes_of
 from hamgr.controller.transition.disk_order import disks_of
 from hamgr.controller.transition.graph import following
+from hamgr.controller.tree import attributes_of
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import VolumeRef
 from hamgr.scheduler.transition import GraphAction, Transition

@@ -18,7 +18,7 @@ from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resour
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.tree import is_unique, numbers, tree
+from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
 
 
 def spread(cib: Cib) -> Cib:
@@ -66,8 +66,7 @@ def _usable(cib: Cib) -> frozenset[str]:
 
 
 def _is_in(node: Node, mode: str) -> bool:
-    values = {name: value for one in reversed(node.attributes) for name, value in one.pairs}
-    return is_true(values.get(mode))
+    return is_true(attributes_of(node).get(mode))
 
 
 def _hosts(cib: Cib, names: Collection[str]) -> set[str]:

@@ -63,7 +63,7 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
 
 def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> Refusal | None:
     """Where constraints would keep the role from a replica, or take it back at once."""
-    for node in filter(parts.cluster.in_maintenance, (before.node, chosen.node)):
+    if node := next(filter(parts.cluster.in_maintenance, (before.node, chosen.node)), ""):
         return Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
     if chosen.score <= 0:  # its agent says why
         return None

@@ -14,14 +14,14 @@ from typing import Any
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Node
+from hamgr.cib.model import Cib
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.memo import Memo
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.homes import Homes, homes_of, started_in
 from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.tree import Configured
+from hamgr.controller.tree import Configured, attributes_of
 from hamgr.kube.objects import home_of
 from hamgr.scheduler.state.settings import ClusterOptions
 from hamgr.scheduler.unpack.status import read_options
@@ -144,8 +144,3 @@ class Cluster:
         entries = [entry for state in self.cib().node_states for entry in state.resources if history.may_run(entry)]
         used = {home_of(pod) for pod in pods} | started_in(entries)
         self._state.set_homes(self._state.homes - (earlier - used))
-
-
-def attributes_of(node: Node) -> dict[str, str]:
-    """A node's permanent attributes."""
-    return {name: value for nvset in reversed(node.attributes) for name, value in nvset.pairs}

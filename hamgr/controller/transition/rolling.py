@@ -18,6 +18,7 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState, OpRecord
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.transition.staying import does
 from hamgr.controller.tree import Configured
 from hamgr.executor.sets import PROMOTED, READS, STOPPED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -103,9 +104,9 @@ def in_turn(
     configured: Configured,
     peers_of: Callable[[str], Iterable[Peer]],
     schedule: Callable[[Cib], Transition],
-    refused: Collection[str] = (),
-    resting: Collection[str] = (),
-    in_maintenance: Callable[[str], bool] = lambda _node: False,
+    refused: Collection[str],
+    resting: Collection[str],
+    in_maintenance: Callable[[str], bool],
 ) -> tuple[Cib, Transition, tuple[str, ...]]:
     """What the scheduler is told, its transition with at most one restart of each set, and why others wait.
 
@@ -153,9 +154,8 @@ def in_turn(
 def _hands_over(transition: Transition, peers: Collection[Peer], due: Collection[int]) -> bool:
     """Whether an instance is promoted, and none is stopped for that. Constraints may keep the role from all others, or
     have instances change places for it. due: stopped in any case."""
-    done = {(action.task, action.resource) for action in transition.actions}
-    is_promoted = any(("promote", peer.instance) in done for peer in peers)
-    return is_promoted and not any(("stop", peer.instance) in done for peer in peers if peer.number not in due)
+    others = (peer for peer in peers if peer.number not in due)
+    return does(transition, "promote", peers) and not does(transition, "stop", others)
 
 
 def _without_heir(one: Turn, cib: Cib, peers: Iterable[Peer], in_maintenance: Callable[[str], bool]) -> Turn:

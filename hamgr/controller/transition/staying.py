@@ -32,7 +32,7 @@ def staying(
     told = []
     for name, peers in sets.items():
         master = next((peer for peer in peers if peer.role == PROMOTED and not peer.lost), None)
-        if master is None or master.score <= 0 or not _does(transition, "demote", [master]):
+        if master is None or master.score <= 0 or not does(transition, "demote", [master]):
             continue  # without a score its agent does not want it either, or it is the disk below the database
         others = [peer for peer in peers if peer.node and peer is not master]
         behind = [peer for peer in others if peer.role == UNPROMOTED and not _could_take_over(peer, transition)]
@@ -40,20 +40,20 @@ def staying(
             why = f"{master.instance} has refused to be demoted, and is asked again later"
             own = _scored(cib, [master], master.score)  # a restart in turn takes that away
             tries = [_scored(_unbound(own, master), others, -INFINITY)]
-        elif _does(transition, "stop", [master]):
+        elif does(transition, "stop", [master]):
             continue
-        elif not _does(transition, "promote", peers):
+        elif not does(transition, "promote", peers):
             why = f"{master.instance} stays promoted until another instance can take over"
             tries = [_scored(_unbound(cib, master), others, -INFINITY)]
-        elif _does(transition, "promote", behind):
+        elif does(transition, "promote", behind):
             why = f"{master.instance} stays promoted until {', '.join(peer.instance for peer in behind)} is in step"
             tries = [_scored(cib, behind, -INFINITY), _scored(_unbound(cib, master), others, -INFINITY)]
         else:
             continue
         for held in tries:
             again = schedule(held)
-            stays = not _does(again, "demote", [master])
-            if stays or _does(again, "promote", others):  # else it has failed, say: that waits for nothing
+            stays = not does(again, "demote", [master])
+            if stays or does(again, "promote", others):  # else it has failed, say: that waits for nothing
                 cib, transition = held, again
                 told += [why] if stays else []
                 break
@@ -76,7 +76,7 @@ def no_second_master(
     for peers in sets:
         masters = (peer for peer in peers if peer.role == PROMOTED and not peer.lost)
         for peer in (one for one in masters if one.score > 0):  # the disk below it has none
-            if _does(transition, "demote", [peer]) or _does(transition, "stop", [peer]):
+            if does(transition, "demote", [peer]) or does(transition, "stop", [peer]):
                 continue
             has_failed = history.awaits_stop(history.node_state(cib, peer.node), peer.instance)
             if has_failed or in_maintenance(peer.node):
@@ -89,10 +89,11 @@ def no_second_master(
 
 def _could_take_over(peer: Peer, transition: Transition) -> bool:
     """Not one that is restarted first, whatever it has said last: nobody would take writes meanwhile."""
-    return is_in_step(peer.instance, peer.attributes) and not _does(transition, "stop", [peer])
+    return is_in_step(peer.instance, peer.attributes) and not does(transition, "stop", [peer])
 
 
-def _does(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
+def does(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
+    """Whether a transition has that action for one of these instances."""
     names = {peer.instance for peer in peers}
     return any(action.task == task and action.resource in names for action in transition.actions)
 
