@@ -79,7 +79,7 @@ class Writers:
         Whoever has anything that it wrote since then has followed it. Sequence numbers alone do not tell: another
         server may have used the same ones again.
         """
-        return Writers() if self.has_gone_on(server, began) else self._since(began)
+        return Writers() if self.has_gone_on(server, began) else self.since(began)
 
     def past_marks(self, other: Writers) -> Writers:
         """What is here in place of a mark of ``other``, and after it: that is of a history which was given up."""
@@ -112,12 +112,13 @@ class Writers:
         """Whether anything is here that ``server`` wrote."""
         return any(writer == server for _, writer in self.last)
 
-    def _since(self, began: Position) -> Writers:
+    def since(self, began: Position) -> Writers:
+        """The servers that have written after ``began``."""
         return Writers({who: sequence for who, sequence in self.last.items() if sequence > began.last.get(who[0], 0)})
 
     def has_gone_on(self, server: int, began: Position) -> bool:
         """Whether anything is here that ``server`` wrote after ``began``."""
-        return self._since(began).has_of(server)
+        return self.since(began).has_of(server)
 
     def __bool__(self) -> bool:
         return bool(self.last)

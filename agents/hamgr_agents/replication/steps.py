@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
-from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position
+from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
 from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replica_hosts, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
 
@@ -92,7 +92,7 @@ def follow(session: Session, source: Source) -> None:
     if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
         end_stuck_readers(session)
-        _count_as_applied(session)
+    _count_as_applied(session)
     apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
@@ -137,7 +137,8 @@ def apply_without_waiting(session: Session) -> None:
 
 def _count_as_applied(session: Session) -> None:
     """On a snapshot of a master's disk, or an adopted one, the binary log is of another server's writing, which
-    gtid_current_pos does not count: a replica would fetch all of it again, and a copy would have no position."""
+    gtid_current_pos does not count: a replica would fetch all of it again, and a copy would have no position. So is
+    a DDL statement right after which a replica has crashed: to note it as applied is a commit of its own."""
     counted, written = session.rows("SELECT CAST(@@gtid_current_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
     if not position(counted).covers(position(written)):
         session.run("SET GLOBAL gtid_slave_pos = %s", last_of(f"{counted},{written}"))
@@ -413,11 +414,14 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
         now = replication(session)
     if now is None or now.sql or now.io != "No":
         return 0
-    have = position(str(session.one("SELECT @@gtid_slave_pos")))
-    found = _received(session, now, have)
-    if found.unread:
-        with _for_large_events(session) as another:
-            found = _received(another, now, have)
+    noted, logged = session.rows("SELECT CAST(@@gtid_slave_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
+    have = position(noted)
+    found = _all_received(session, now, have)
+    unnoted = writers(logged).since(have)
+    if unnoted and not unnoted.beyond(found.writers):  # else it was written here, and only has the same number
+        _count_as_applied(session)
+        have = highest((have, unnoted.position()))
+        found = _all_received(session, now, have)
     why = ""
     if found.first is not None and not have.covers(found.whole):
         why = _apply(session, *found.first, found.whole, wait_s)
@@ -426,6 +430,14 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if why:
         raise Unapplied(why, highest((have, found.whole)))
     return have.lacks(found.whole)
+
+
+def _all_received(session: Session, now: Replication, have: Position) -> _Received:
+    found = _received(session, now, have)
+    if not found.unread:
+        return found
+    with _for_large_events(session) as another:
+        return _received(another, now, have)
 
 
 def _for_large_events(session: Session) -> Session:
@@ -465,9 +477,11 @@ def _why_unapplied(session: Session, end: Position, until: float) -> str:
 @dataclass(slots=True)
 class _Received:
     """What the relay logs have. first: file and offset of the first transaction that was not applied. whole: up to the
-    last one that is there whole. unread: the file that could not be read to its end; empty: there is none."""
+    last one that is there whole. unread: the file that could not be read to its end; empty: there is none. writers:
+    whose transactions are there."""
 
     first: tuple[str, int] | None = None
+    writers: Writers = field(default_factory=Writers)
     whole: Position = field(default_factory=Position)
     unread: str = ""
 
@@ -492,7 +506,8 @@ def _received(session: Session, now: Replication, have: Position) -> _Received:
             for start, kind, info in _events_in(session, file):
                 if kind == "Gtid":  # "BEGIN GTID 0-1-12", or "GTID 0-1-12" of a statement that is a group by itself
                     before, _, gtid = info.rpartition("GTID ")
-                    group, alone = position(gtid.split()[0]), not before
+                    named = writers(gtid.split()[0])
+                    group, alone, found.writers = named.position(), not before, found.writers.joined(named)
                     if found.first is None and not have.covers(group):
                         found.first = (file, start)
                 elif group and _ends_group(kind, info, alone=alone):

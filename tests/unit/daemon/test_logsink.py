@@ -57,6 +57,7 @@ def test_a_pipe_that_nobody_drains_is_waited_for_by_nobody(pipe: tuple[int, Call
         sink.write(line)
     assert 5000 - logsink.MAX_BYTES // 1000 - 10 < sink.dropped < 5000
     dropped = sink.dropped
+    fcntl.fcntl(writing, F_SETPIPE_SZ, 1 << 16)  # a page for each look would take half a minute
     found: list[str] = []
 
     def told() -> int:

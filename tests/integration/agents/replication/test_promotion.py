@@ -31,6 +31,7 @@ pytestmark = needs_mariadb
 Databases = Callable[[int], list[Database]]
 ROWS = set(range(1, 30))
 INSERTS = [f"INSERT INTO app.t VALUES ({number}, 1)" for number in sorted(ROWS)]
+NOT_NOTED = "DELETE FROM mysql.gtid_slave_pos ORDER BY sub_id DESC LIMIT 1"
 
 
 def crashed_with_unapplied(made: ReplicatedSet, *statements: str) -> Database:
@@ -76,6 +77,45 @@ def test_the_last_transaction_is_rescued_however_it_ends(
     with replica.session() as session:
         assert steps.rescue(session, 10) == len(ROWS) + 1
     assert replica.ids() == ROWS
+
+
+def crashed_right_after_ddl(made: ReplicatedSet) -> Database:
+    """The replica has a DDL statement in its binary log, and not yet in gtid_slave_pos, which is a commit of its own.
+    It has acknowledged rows after that."""
+    master, replica = made.databases
+    master.sql("CREATE TABLE app.more (id INT)")
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    replica.sql("STOP SLAVE SQL_THREAD", f"SET STATEMENT sql_log_bin = 0 FOR {NOT_NOTED}")
+    master.sql(*INSERTS)
+    replica.kill()
+    return replica
+
+
+def test_a_replica_that_has_crashed_right_after_ddl_follows_again(databases: Databases) -> None:
+    made = started(databases, 2)
+    replica = crashed_right_after_ddl(made)
+    replica.start()
+    made.settle(5)
+    wait_until(lambda: replica.ids() == ROWS)
+
+
+def test_a_replica_that_has_crashed_right_after_ddl_can_take_over(databases: Databases) -> None:
+    made = started(databases, 2)
+    replica = crashed_right_after_ddl(made)
+    made.databases[0].kill()
+    made.gone = {0}
+    replica.start()
+    made.promote(1)
+    assert replica.ids() == ROWS
+
+
+def test_what_a_replica_has_written_itself_stands_for_nothing_that_it_has_received(databases: Databases) -> None:
+    made = started(databases, 2)
+    replica = crashed_with_unapplied(made, *INSERTS)
+    replica.start()
+    replica.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "SET server_id = 77", "CREATE TABLE app.more (id INT)")
+    with pytest.raises(Refused):
+        made.promote(1)
 
 
 def test_a_rescue_that_its_leader_did_not_see_to_the_end_is_not_taken_for_done(
