@@ -75,7 +75,8 @@ def _order(ctx: click.Context, kind: type[Move | Ban], resource: str, node: str,
             try:  # first: a failure leaves nothing
                 more = {**more, "away_s": switch(store, Switchover(resource, node), given["output"])[1]}
             except CommandError as error:
-                if error.code != Exit.CONFIG:  # else only the move itself outweighs what keeps the role where it is
+                # Else only the move itself outweighs what keeps the role where it is, and only while it is in force.
+                if error.code != Exit.CONFIG or request.once:
                     raise
         said = partial(_said, request, "" if happens or seen is None else "nothing has to move for it: ")
         carry_out_through(store, request, said, given["output"], given["wait_s"], **more)

@@ -12,6 +12,7 @@ from datetime import datetime
 from functools import reduce
 
 from hamgr.cib import history
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Expression, Location, NodeState, Rule
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
@@ -50,12 +51,11 @@ def staying(cib: Cib, resources: Mapping[str, str], now: datetime) -> set[str]:
     gone."""
     there = execute(cib, schedule(cib, now), now).cib
     without = tuple(reduce(unmark, resources, state) for state in there.node_states)
-    leaving = {
-        action.resource
-        for action in schedule(replace(there, node_states=without), now).actions
-        if action.task in ("stop", "migrate_to") and resources.get(action.resource) == action.node
-    }
-    return resources.keys() - leaving
+    ends = [a for a in schedule(replace(there, node_states=without), now).actions if a.task in ("stop", "migrate_to")]
+    leaving = {action.resource for action in ends if resources.get(action.resource) == action.node}
+    # Which instance of a set would go to the node that is left free depends on who is promoted by then.
+    unsettled = {base_of(action.resource) for action in ends if number_of(action.resource) is not None}
+    return {name for name in resources if name not in leaving and base_of(name) not in unsettled}
 
 
 def _marks(state: NodeState, resource: str = "") -> list[str]:

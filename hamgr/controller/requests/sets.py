@@ -36,13 +36,15 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
         return earlier.switch(clone, peer.node, until).ordered(Order(primitive, "switchover", "", until))
 
     refused: dict[str, Refusal] = {}
-    if before is not None and not (before.lost or order.accept_loss) and parts.cluster.configured.unique.get(primitive):
+    if before is not None and not before.lost and parts.cluster.configured.unique.get(primitive):
         asked = [peer for peer in peers if peer.role == UNPROMOTED and not peer.lost and order.node in ("", peer.node)]
         refused = {
             peer.instance: why for peer in asked if (why := _would_not_last(parts, to(peer), clone, before, peer))
         }
         if refused and len(refused) == len(asked):
-            raise refused[asked[0].instance]
+            if not order.accept_loss:
+                raise refused[asked[0].instance]
+            refused = {}
     chosen = _chosen([peer for peer in peers if peer.instance not in refused], order)
     overrides = to(chosen)
     if order.accept_loss:
@@ -63,6 +65,8 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
 
 def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> Refusal | None:
     """Where constraints would keep the role from a replica, or take it back at once."""
+    if parts.cluster.options().maintenance:
+        return Refusal("the cluster is in maintenance, in which no role changes: `hamgr maintenance off`", Exit.ERROR)
     if node := next(filter(parts.cluster.in_maintenance, (before.node, chosen.node)), ""):
         return Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
     if chosen.score <= 0:  # its agent says why

@@ -19,6 +19,7 @@ from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.beside import Busy, as_being_started, beside, bound_to_unprobed, busy_with
+from hamgr.controller.transition.busy_replicas import monitored_meanwhile, of_replicas, past, stops_of_replicas
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.disk_order import extra_edges, holds_disk
@@ -31,6 +32,7 @@ from hamgr.controller.transition.promotions_first import starts_last, stops_last
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.transition.serving_on import serving_on
 from hamgr.controller.transition.staying import no_second_master, staying
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler import schedule
@@ -74,6 +76,7 @@ class Scheduling:
         self._asked_at = float("-inf")
         self._recheck_s = 0.0  # what the options said when the scheduler was asked last
         self._decided: tuple[SummaryLine, ...] = ()  # in the last transition
+        self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
 
     def is_due(self) -> bool:
         """Whether the scheduler has to be asked now."""
@@ -122,8 +125,10 @@ class Scheduling:
             return None
         states = [self._cluster_state.state(node) for node in self._cluster_state.memberships]
         unknown = fenced - {action.node for action in transition.actions if action.task == "stonith"}
-        busy = busy_with(self._transitions.left_operations, unknown, states, self._cluster.configured)
-        return self._begin(transition, busy, limits, why)
+        configured, operations = self._cluster.configured, self._transitions.left_operations
+        passed = of_replicas(operations, self._stops_of_replicas, configured)
+        busy = busy_with((each for each in operations if each not in passed), unknown, states, configured)
+        return self._begin(transition, passed, busy, limits, why)
 
     def foresee(self, cib: Cib) -> Transition:
         """What the scheduler would have done about this, with all that would have to wait; nothing begins."""
@@ -220,17 +225,11 @@ class Scheduling:
         sets = {name: self._parts.peers.of(name) for name in sorted(demoted) if unique.get(name)}
         return staying(cib, transition, sets, self._schedule, resting)
 
-    def _begin(self, transition: Transition, busy: Busy, limits: Limits, why: str) -> TransitionRun | None:
-        then, transition = "", self._ordered(transition)  # first: what is put off has to keep others waiting
-        reachable = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
-        disks = {action.entry for action in transition.actions if is_probe(action) and self._is_disk(action)}
-        in_doubt = bound_to_unprobed(map(self._cluster_state.state, reachable), self._cluster.configured, disks)
-        walked = probes_first(transition, in_doubt)
-        if walked is not transition:
-            then = "what runs where is known"
-        elif len((walked := self._promotions_first(transition)).actions) < len(transition.actions):
-            then = "the promotion comes before what else is to be done"
-        walked = monitors_last(beside(walked, busy), self._cluster.agents)
+    def _begin(
+        self, whole: Transition, passed: Collection[GraphAction], busy: Busy, limits: Limits, why: str
+    ) -> TransitionRun | None:
+        whole = self._ordered(whole)  # first: what is put off has to keep others waiting
+        walked, then = self._for_now(whole, passed, busy)
         if not _is_something(walked):
             log.debug("all_has_to_wait", why=why)
             return None
@@ -243,8 +242,41 @@ class Scheduling:
         for line in walked.summary:
             told = facts(line, self._cluster.cib())
             self._recorder.emit("decision", describe(line), resource=line.resource, node=line.node or line.dest, **told)
+        self._note_stops_of_replicas(walked)
         began, leader_id = self._parts.clock(), self._parts.leader_id
-        return TransitionRun.of(number, walked, began, why, leader_id, limits, transition)
+        return TransitionRun.of(number, walked, began, why, leader_id, limits, whole)
+
+    def _for_now(self, whole: Transition, passed: Collection[GraphAction], busy: Busy) -> tuple[Transition, str]:
+        """What can be done of a transition now, and why the scheduler is asked again after that, if it is.
+
+        passed: operations of replicas that are under way. busy: with all others.
+        """
+        configured = self._cluster.configured
+        then, transition = "", monitored_meanwhile(whole, configured)
+        for operation in passed:
+            transition = past(transition, operation, configured)
+        reachable = (node for node, membership in self._cluster_state.memberships.items() if membership in UP)
+        disks = {action.entry for action in transition.actions if is_probe(action) and self._is_disk(action)}
+        in_doubt = bound_to_unprobed(map(self._cluster_state.state, reachable), configured, disks)
+        walked, soon = probes_first(transition, in_doubt), set[int]()
+        if walked is not transition:
+            then = "what runs where is known"
+        else:
+            walked = self._promotions_first(transition)
+            soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}
+            then = "the promotion comes before what else is to be done" if soon else ""
+        walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
+        return monitors_last(walked, self._cluster.agents), then
+
+    def _is_sound(self, action: GraphAction) -> bool:
+        return not history.awaits_stop(self._cluster_state.state(action.node), action.entry)
+
+    def _note_stops_of_replicas(self, transition: Transition) -> None:
+        """Now: later on the master may have been demoted, and the records would not tell which of the two it was."""
+        stopped = {base_of(action.resource) for action in transition.actions if action.task == "stop"}
+        sets = {name: self._parts.peers.of(name) for name in stopped if self._cluster.configured.unique.get(name)}
+        self._stops_of_replicas &= {(action.resource, action.node) for action in self._transitions.left_operations}
+        self._stops_of_replicas |= stops_of_replicas(transition, sets)
 
     def _promotions_first(self, whole: Transition) -> Transition:
         configured, refused, transition = self._cluster.configured, self._refusals.pending, whole
@@ -270,8 +302,7 @@ class Scheduling:
         if self._is_disk(stop):
             return True
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
-        is_due = history.awaits_stop(self._cluster_state.state(stop.node), stop.entry)
-        return not is_due and all(map(self._is_in_step, (stop.resource, *heirs)))
+        return self._is_sound(stop) and all(map(self._is_in_step, (stop.resource, *heirs)))
 
     def _is_disk(self, action: GraphAction) -> bool:
         return action.agent is not None and holds_disk(self._cluster.agents, action.agent, action.params)

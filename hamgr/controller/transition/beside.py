@@ -16,6 +16,7 @@ from hamgr.cib.model import Cib, Colocation, NodeState, Order, Primitive
 from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
 from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.putting_off import without
 from hamgr.controller.tree import Configured, tree
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -108,17 +109,7 @@ def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks
 def beside(transition: Transition, busy: Busy) -> Transition:
     """The transition without what has to wait for something that is under way; the same object where nothing has to."""
     concerned = {action.id for action in transition.actions if busy.concerns(action)}
-    if not concerned:
-        return transition
-    left_out = with_what_waits(transition.edges, concerned)
-    kept = tuple(action for action in transition.actions if action.id not in left_out)
-    waiting = {action.resource for action in transition.actions} - {action.resource for action in kept}
-    return replace(
-        transition,
-        actions=kept,
-        edges=tuple(edge for edge in transition.edges if edge[1] not in left_out),
-        summary=tuple(line for line in transition.summary if line.task or line.resource not in waiting),
-    )
+    return without(transition, with_what_waits(transition.edges, concerned)) if concerned else transition
 
 
 def bound_together(cib: Cib, by: tuple[type, ...] = (Colocation, Order)) -> list[set[str]]:

@@ -46,13 +46,17 @@ def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Tran
 
 
 def before_promotions(transition: Transition, states: Iterable[NodeState]) -> Iterator[tuple[int, int]]:
-    """Edges to a promotion from the probes of instances that ran until their history was dropped: one of them may find
-    the master. Pacemaker has only a start wait for them."""
+    """Edges to a promotion from the probes that may find the master: of an instance that ran there until its history
+    was dropped, or that is on record nowhere as running. Pacemaker has only a start wait for them."""
     promotions = [action for action in transition.actions if action.kind == "rsc" and action.task == "promote"]
     if not promotions:
         return
-    ran = {(entry.id, state.name) for state in states for entry in state.resources if history.is_unprobed(entry)}
-    for probe in (action for action in transition.actions if is_probe(action) and (action.entry, action.node) in ran):
+    entries = [(entry, state.name) for state in states for entry in state.resources]
+    ran = {(entry.id, node) for entry, node in entries if history.is_unprobed(entry)}
+    active = (entry for entry, _ in entries if history.is_active(entry))
+    found = {entry.id for entry in active if any(op.op_status != history.PENDING for op in entry.ops)}
+    probes = filter(is_probe, transition.actions)
+    for probe in (each for each in probes if (each.entry, each.node) in ran or each.entry not in found):
         yield from ((probe.id, each.id) for each in promotions if base_of(each.resource) == base_of(probe.resource))
 
 

@@ -14,9 +14,8 @@ from dataclasses import replace
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.roles import PROMOTED, UNPROMOTED
 from hamgr.controller.transition.graph import following, nearest, with_what_waits
+from hamgr.controller.transition.putting_off import ASIDES, without
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
-
-_ASIDES = ("notify", "monitor", "cancel")  # nobody orders anything by these
 
 
 def starts_last(transition: Transition, clone: str, members: Collection[str], *, refused: bool = False) -> Transition:
@@ -34,7 +33,7 @@ def starts_last(transition: Transition, clone: str, members: Collection[str], *,
     if not started or not promotes:
         return transition
     begun = {action.id for action in ours if _begins(action, started)}
-    waiting = _waiting_for(transition, begun, clone, members)
+    waiting = waiting_for(transition, begun, clone, members)
     if refused:
         after, others = following(transition.edges), waiting - begun
         kept = [edge for edge in transition.edges if edge[0] not in begun]
@@ -44,12 +43,7 @@ def starts_last(transition: Transition, clone: str, members: Collection[str], *,
     gone = begun | with_what_waits(transition.edges, waiting)
     if promotes & gone or any(action.task == "stonith" and action.id in gone for action in transition.actions):
         return transition
-    return replace(
-        transition,
-        actions=tuple(action for action in transition.actions if action.id not in gone),
-        edges=tuple(edge for edge in transition.edges if gone.isdisjoint(edge)),
-        summary=tuple(_left_of(transition, gone)),
-    )
+    return without(transition, gone)
 
 
 def stops_last(transition: Transition, clone: str, members: Collection[str], needless: Collection[str]) -> Transition:
@@ -61,7 +55,7 @@ def stops_last(transition: Transition, clone: str, members: Collection[str], nee
     ours = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) in members]
     promoting = with_what_waits(transition.edges, (action.id for action in ours if action.task == "promote"))
     put_off = {action.id for action in ours if action.task == "stop" and action.resource in needless} - promoting
-    if not put_off or any(a.task == "start" for a in ours) or _waiting_for(transition, put_off, clone, members):
+    if not put_off or any(a.task == "start" for a in ours) or waiting_for(transition, put_off, clone, members):
         return transition
     stopped = {action.resource for action in ours if action.task == "stop" and action.id not in put_off}
     if not stopped:
@@ -75,13 +69,13 @@ def stops_last(transition: Transition, clone: str, members: Collection[str], nee
     )
 
 
-def _waiting_for(transition: Transition, put_off: Collection[int], clone: str, members: Collection[str]) -> set[int]:
+def waiting_for(transition: Transition, put_off: Collection[int], clone: str, members: Collection[str]) -> set[int]:
     """The real actions that wait for these by another way than through the clone's promotion, which alone may pass
     them. Without the clone's own monitors and notifications."""
     own = [action for action in transition.actions if action.resource == clone or base_of(action.resource) in members]
     passes = {action.id for action in own if action.task == "promote" or action.key == f"{clone}_pre_notify_promote_0"}
     behind = with_what_waits((edge for edge in transition.edges if edge[1] not in passes), put_off)
-    behind -= {*put_off, *(action.id for action in own if action.task in _ASIDES)}
+    behind -= {*put_off, *(action.id for action in own if action.task in ASIDES)}
     return {action.id for action in transition.actions if action.id in behind and action.kind != "pseudo"}
 
 
@@ -98,20 +92,6 @@ def _only_demoted(summary: Iterable[SummaryLine], runs_on: Collection[str]) -> I
             yield line
         elif line.role == PROMOTED:
             yield SummaryLine("demote", line.resource, role=PROMOTED, next_role=UNPROMOTED, source=line.node)
-
-
-def _left_of(transition: Transition, gone: Collection[int]) -> Iterator[SummaryLine]:
-    """The summary without these actions. What is not started again is stopped all the same."""
-    told = [action for action in transition.actions if action.task not in _ASIDES]
-    goes_on = {action.resource for action in told if action.id not in gone}
-    put_off = {(action.resource, action.task) for action in told if action.id in gone}
-    untouched = {resource for resource, _ in put_off} - goes_on
-    for line in transition.summary:
-        if line.task or (line.resource not in untouched and (line.resource, "start") not in put_off):
-            yield line
-        elif line.resource not in untouched and line.action != "start":
-            source = line.source or line.node or line.dest
-            yield SummaryLine("stop", line.resource, node=source, role=line.role, source=source, blocked=line.blocked)
 
 
 def _begins(action: GraphAction, started: Collection[str]) -> bool:

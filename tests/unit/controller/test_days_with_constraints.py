@@ -192,7 +192,7 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
 
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + COUNT))
 def test_a_master_serves_whenever_one_may(seed: int) -> None:
-    chance = Random(seed)
+    chance, delays = Random(seed), Random(f"delays {seed}")
     features = some_features(chance)
     day = SetDay(file_with(*features))
     with suppress(Refusal):
@@ -203,6 +203,10 @@ def test_a_master_serves_whenever_one_may(seed: int) -> None:
 
     def check() -> None:
         nonlocal since, before
+        if day.slow_ops:
+            list(itertools.islice(day.steps(), 100))
+            day.trace.append("(the slow ones end)")
+            day.slow_ops.clear()
         day.rest()
         found = complaints(day, features, undo, since, before)
         assert not found, "\n".join((*found, *features, *day.trace))
@@ -220,6 +224,10 @@ def test_a_master_serves_whenever_one_may(seed: int) -> None:
         else:
             day.trace.append(f"({steps} steps)")
             list(itertools.islice(day.steps(), steps))
+            day.advance(0.05)
+            for op in (each for each in day.executor.in_flight if delays.random() < 0.5):
+                day.trace.append(f"({op.task} of {op.name} is slow)")
+                day.slow_ops.append(op)
     check()
     for key in list(undo):
         day.trace.append(f"-- undo {key}")

@@ -128,7 +128,10 @@ def test_a_slow_probe_on_a_node_that_has_just_joined_holds_up_no_promotion() -> 
     assert (day.masters(), day.where("svc")) == ([("db:1", "n3")], ["n3"])
 
 
-def test_a_move_of_the_role_outweighs_what_a_switchover_is_refused_for(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("once", [False, True])
+def test_a_move_of_the_role_outweighs_what_a_switchover_is_refused_for_while_it_is_in_force(
+    monkeypatch: pytest.MonkeyPatch, once: bool
+) -> None:
     day = day_with("pair", prefers("n2", 5000))
 
     def order(_store: object, request: api.Switchover | api.Move, *_: object, **__: object) -> None:
@@ -143,5 +146,47 @@ def test_a_move_of_the_role_outweighs_what_a_switchover_is_refused_for(monkeypat
     monkeypatch.setattr(place, "read_live", lambda _: live)
     monkeypatch.setattr(place, "switch", order)
     monkeypatch.setattr(place, "carry_out_through", order)
-    assert CliRunner().invoke(place.move, ["a", "n3", "--promoted"]).exception is None
-    assert done(day, "promote db") == ["promote db:1@n3"]
+    ended = CliRunner().invoke(place.move, ["a", "n3", "--promoted", *["--once"] * once])
+    assert (bool(ended.exception), done(day, "promote db")) == (once, [] if once else ["promote db:1@n3"])
+
+
+@pytest.mark.parametrize("lost", ["state/", "state/history/n3"])
+def test_nobody_is_promoted_before_a_master_in_maintenance_is_found_whose_records_are_lost(lost: str) -> None:
+    day = day_with("pair")
+    day.order("switchover", resource="a")
+    day.rest()
+    day.change("[n1, n2, n3]", "[n1, n2, {name: n3, attributes: {maintenance: true}}]")
+    day.rest()
+    day.cluster_state.flush()
+    for key in [key for key in day.etcd.values if key.startswith(lost)]:
+        del day.etcd.values[key]
+    day.lead()
+    day.rest()
+    assert not day.violations
+
+
+@pytest.mark.parametrize("score", [500, 5000])
+def test_a_failed_master_is_not_drawn_to_a_standby_that_it_would_leave_again(score: int) -> None:
+    day = day_with("pair", prefers("n2", score))
+    day.standby_of = lambda name: "n1" if name == "db:0" and not day.where(name) else ""  # type: ignore[method-assign]
+    day.truth.discard(("db:0", "n2"))
+    day.promoted.discard(("db:0", "n2"))
+    assert done(day, "start db") == ["start db:0@n2"]
+
+
+def test_a_switchover_in_the_maintenance_of_the_cluster_says_so() -> None:
+    day = day_with("pair")
+    day.order("maintenance", on=True)
+    with pytest.raises(Refusal, match="the cluster is in maintenance"):
+        day.order("switchover", resource="a")
+
+
+def test_a_loss_is_accepted_for_the_replica_that_the_refusal_has_named() -> None:
+    day = day_with("three")
+    day.order("ban", resource="a", node=day.where("db:1")[0], role="Promoted")
+    day.behind["db:2"] = "1"
+    day.rest()
+    with pytest.raises(Refusal, match=r"db:2 .*`--accept-loss` tries it"):
+        day.order("switchover", resource="a")
+    day.order("switchover", resource="a", accept_loss=True)
+    assert [order.value for order in day.cluster_state.overrides.orders if order.name == "successor"] == ["db:2"]

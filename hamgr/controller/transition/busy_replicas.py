@@ -1,0 +1,98 @@
+"""A set does not wait for a replica that is being started or stopped.
+
+Pacemaker orders a clone as a whole: all stops, all starts, then the promotion, and each instance is told of each step.
+A replica's shutdown or crash recovery can take minutes, in which its master could be neither replaced nor restarted.
+Whether that replica may have what the others lack is for the agent to say. Pure: transition in, transition out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from hamgr.cib.instances import base_of, number_of
+from hamgr.controller.transition.beside import bound_together
+from hamgr.controller.transition.disk_order import disks_of
+from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.promotions_first import waiting_for
+from hamgr.controller.transition.putting_off import ASIDES, without
+from hamgr.controller.tree import Configured, tree, whole_of
+from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.scheduler.transition import GraphAction, Transition
+
+_OF_ROLES = ("promote", "promoted", "demote", "demoted")
+_ALL_TOLD = ("_confirmed-post_notify_running_0", "_confirmed-post_notify_stopped_0")
+
+
+def stops_of_replicas(transition: Transition, sets: Mapping[str, Sequence[Peer]]) -> set[tuple[str, str]]:
+    """Instance and node of the stops beside which another instance is promoted, and stays so: what they stop takes no
+    writes. Of a master that has failed only the end of its stop proves that. sets: their instances, by primitive."""
+    real = [action for action in transition.actions if action.kind == "rsc"]
+    demoted = {base_of(action.resource) for action in real if action.task == "demote"}
+    led = {name for name, peers in sets.items() if any(peer.role == PROMOTED and not peer.lost for peer in peers)}
+    stops = (action for action in real if action.task == "stop" and base_of(action.resource) in led - demoted)
+    masters = {peer.instance for peers in sets.values() for peer in peers if peer.role == PROMOTED}
+    return {(action.resource, action.node) for action in stops if action.resource not in masters}
+
+
+def of_replicas(
+    operations: Iterable[GraphAction], stops: Collection[tuple[str, str]], configured: Configured
+) -> list[GraphAction]:
+    """Those of the operations under way that a set need not wait for. stops: as `stops_of_replicas` has told."""
+    known = (each for each in operations if each.resource in configured.primitives)
+    of_sets = (each for each in known if configured.unique.get(base_of(each.resource)))
+    return [each for each in of_sets if each.task == "start" or (each.task == "stop" and _place(each) in stops)]
+
+
+def past(transition: Transition, operation: GraphAction, configured: Configured) -> Transition:
+    """The transition without what has to wait for one of these operations. The rest of its set does not."""
+    whole = whole_of(configured.cib, operation.resource)
+    assert whole is not None
+    ids = {part.id for part in tree(whole)}
+    of_set = {action.id: action for action in transition.actions if base_of(action.resource) in ids}
+    number = {key: number_of(action.resource) for key, action in of_set.items()}
+    own = {key for key in of_set if number[key] == number_of(operation.resource)}
+    if operation.task == "stop":
+        waiting = own | _in_its_place(transition, operation, configured)
+    else:
+        waiting = {key for key in own if of_set[key].resource == operation.resource}
+    of_one_instance = (edge for edge in transition.edges if number.get(edge[0]) == number.get(edge[1]) is not None)
+    aside = with_what_waits(of_one_instance, waiting)
+    # Nobody is told of a stop or a start that is only this one's.
+    left = {each.task for key, each in of_set.items() if key not in aside and each.resource in configured.primitives}
+    aside |= {key for key, action in of_set.items() if _tells_of(action) in {"start", "stop"} - left}
+    deeds = {action.id for action in transition.actions if action.id in aside and action.task not in ASIDES}
+    others = waiting_for(transition, deeds, whole.id, ids) - of_set.keys()
+    passed = {key for key, action in of_set.items() if key in aside and action.task not in _OF_ROLES}
+    edges = [(first, then) for first, then in transition.edges if not (first in passed and then in of_set)]
+    gone = with_what_waits(edges, aside | others)
+    return without(transition, gone) if gone else transition
+
+
+def monitored_meanwhile(transition: Transition, configured: Configured) -> Transition:
+    """The transition in which no instance of a set waits for its monitor until another one is stopped or started. With
+    `notify` they would, and a master's monitor is what lets it go on without that replica."""
+    told = {action.id for action in transition.actions if action.kind == "pseudo" and action.key.endswith(_ALL_TOLD)}
+    started = {action.resource for action in transition.actions if action.task == "start"}
+    monitors = (action for action in transition.actions if action.task == "monitor" and action.resource not in started)
+    early = {action.id for action in monitors if configured.unique.get(base_of(action.resource))}
+    kept = tuple((first, then) for first, then in transition.edges if not (first in told and then in early))
+    return transition if len(kept) == len(transition.edges) else replace(transition, edges=kept)
+
+
+def _place(action: GraphAction) -> tuple[str, str]:
+    return action.resource, action.node
+
+
+def _tells_of(action: GraphAction) -> str:
+    return action.meta.get("notify_operation", "") if (action.kind, action.task) == ("rsc", "notify") else ""
+
+
+def _in_its_place(transition: Transition, stop: GraphAction, configured: Configured) -> set[int]:
+    """The starts that would use the disk of what is being stopped, or count on it on its node."""
+    bound = set[str]().union(*(each for each in bound_together(configured.cib) if base_of(stop.resource) in each))
+    disks = disks_of(stop.params)
+    starts = (action for action in transition.actions if action.kind == "rsc" and action.task == "start")
+    return {
+        a.id for a in starts if disks & disks_of(a.params) or (a.node == stop.node and base_of(a.resource) in bound)
+    }

@@ -1,0 +1,136 @@
+"""While one operation takes long: what goes on all the same, and what is not begun because it could not be finished."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+from fixtures.day_world import SetDay, file_with
+
+FILES = ["pair", "pair notify app", "three", "three notify reads"]
+FOLLOWS_THE_MASTER = "order: {first: a, first-action: promote, then: app, then-action: start}"
+
+
+def day_with(features: str, *constraints: str) -> SetDay:
+    day = SetDay(file_with(*features.split(), *[FOLLOWS_THE_MASTER] * ("app" in features), *constraints))
+    day.rest()
+    return day
+
+
+def vanish(day: SetDay, name: str) -> None:
+    where = name, day.where(name)[0]
+    day.truth.discard(where)
+    day.promoted.discard(where)
+
+
+def serves(day: SetDay) -> bool:
+    day.rest()
+    assert not day.violations
+    return [node for _, node in day.masters()] == day.where("svc") != []
+
+
+def joins_slowly(day: SetDay, probed: str) -> None:
+    """A node on which nothing runs is back, and a probe there takes long."""
+    node = min({"n1", "n2", "n3"} - {node for _, node in day.truth})
+    day.lose(node)
+    day.rest()
+    day.join(node)
+    day.hold(f"monitor {probed}", node)
+
+
+FAULTS: dict[str, Callable[[SetDay], object]] = {
+    "the master is gone": lambda day: vanish(day, day.masters()[0][0]),
+    "its node is lost": lambda day: day.lose(day.masters()[0][1]),
+    "the Service is gone": lambda day: vanish(day, "svc"),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("slow", ["stop db:1", "start db:1"])
+@pytest.mark.parametrize("features", FILES)
+def test_a_set_recovers_while_a_replica_is_being_stopped_or_started(features: str, slow: str, fault: str) -> None:
+    day = day_with(features)
+    day.order("standby", node=day.where("db:1")[0], on=True)
+    day.hold(slow)
+    FAULTS[fault](day)
+    assert serves(day), day.trace
+    day.slow_ops.clear()
+    assert serves(day)
+    assert day.where("db:1")
+
+
+@pytest.mark.parametrize("slow", ["stop db:0", "start db:0"])
+@pytest.mark.parametrize("features", FILES)
+def test_a_new_master_is_monitored_while_the_old_one_is_restarted(features: str, slow: str) -> None:
+    day = day_with(features)
+    day.order("restart", resource="a")
+    day.hold(slow)
+    assert day.masters()[0] in [(op.name, op.node) for op in day.executor.recurring()]
+
+
+@pytest.mark.parametrize("features", FILES)
+def test_nobody_is_told_of_a_stop_before_it_has_ended(features: str) -> None:
+    day = day_with(features)
+    day.order("restart", resource="a")
+    day.hold("stop db:1")
+    before = day.cluster_state.transitions
+    day.leave("event")
+    day.rest()
+    assert day.cluster_state.transitions == before
+
+
+@pytest.mark.parametrize("features", FILES)
+def test_nobody_is_promoted_while_a_master_that_has_failed_is_being_stopped(features: str) -> None:
+    day = day_with(features)
+    day.sick.add(day.masters()[0])
+    day.hold("stop db:0")
+    day.leave("event")
+    day.rest()
+    assert (day.masters(), day.violations) == ([], [])
+
+
+@pytest.mark.parametrize("features", ["three", "three notify"])
+def test_two_nodes_are_emptied_in_a_row(features: str) -> None:
+    """The replica of the first is being started beside the master."""
+    day = day_with(features)
+    day.order("standby", node=day.where("db:1")[0], on=True)
+    day.hold("start db:1")
+    day.order("standby", node=day.masters()[0][1], on=True)
+    assert serves(day)
+    assert day.masters()[0][0] == "db:2"
+
+
+@pytest.mark.parametrize("features", ["pair", "pair notify", "group"])
+def test_clients_stay_where_they_are_while_a_probe_holds_up_their_move(features: str) -> None:
+    day = day_with(features)
+    ((name, node),) = day.masters()
+    joins_slowly(day, name)
+    day.order("standby", node=node, on=True)
+    assert serves(day), day.trace
+    assert day.masters()[0] in [(op.name, op.node) for op in day.executor.recurring()]
+    day.slow_ops.clear()
+    assert serves(day)
+    assert day.where("svc") != [node]
+
+
+def test_what_has_failed_is_stopped_though_its_start_has_to_wait() -> None:
+    day = SetDay(file_with("group", "app", "order: {first: app, then: db, symmetrical: false}"))
+    day.rest()
+    vanish(day, "app")
+    day.hold("start app")
+    day.sick.add(day.masters()[0])
+    day.rest()
+    assert not day.where("db")
+
+
+def test_what_the_set_is_ordered_after_is_not_stopped_before_its_replica_is() -> None:
+    day = SetDay(file_with("pair", "app", "order: {first: app, then: a}"))
+    day.rest()
+    day.order("standby", node=day.where("db:1")[0], on=True)
+    day.hold("stop db:1")
+    day.order("target-role", resource="app", role="Stopped")
+    day.rest()
+    assert day.where("app")
+    day.slow_ops.clear()
+    day.rest()
+    assert not day.truth
