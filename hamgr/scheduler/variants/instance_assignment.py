@@ -94,13 +94,17 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
     counts: dict[Node, int] = {}  # instances assigned to each node
     available = sum(1 for node in rsc.allowed if node.is_available())
     optimal = max(1, maximum // available) if available else 1
+    driven_off: list[Resource] = []
     if is_true(rsc.meta.get(NO_SHUFFLE)):
         _keep_places(work, rsc, children, counts, min(optimal, per_host), maximum < available, per_host)
+        # They get the places that are left: two that have one between them would take it from each other for ever.
+        driven_off = [child for child in children if child.running_on and not _is_allowed(child, child.running_on[0])]
+        children = sorted(children, key=lambda child: child in driven_off)
     assigned = sum(counts.values())
     for child in children:
         if assigned >= maximum:
             break
-        if not child.running_on or not child.placing.provisional or child.failed:
+        if not child.running_on or not child.placing.provisional or child.failed or child in driven_off:
             continue
         node = child.running_on[0]
         if (
@@ -156,8 +160,12 @@ def _may_stay(instance: Resource) -> Node | None:
     node = next(iter(instance.running_on), None)
     if node is None or instance.orphan or _failed(instance) or not node.is_available():
         return None
-    is_whole = all(part.running_on == [node] and part.allowed.get(node, -INFINITY) >= 0 for part in instance.leaves())
-    return node if is_whole else None
+    is_whole = all(part.running_on == [node] for part in instance.leaves())
+    return node if is_whole and _is_allowed(instance, node) else None
+
+
+def _is_allowed(instance: Resource, node: Node) -> bool:
+    return all(part.allowed.get(node, -INFINITY) >= 0 for part in instance.leaves())
 
 
 def _ban_instance(rsc: Resource, node: Node) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 from dataclasses import asdict
+from functools import partial
 
 import pytest
 from click.testing import CliRunner
@@ -11,6 +12,7 @@ from fixtures.day_world import SetDay, file_with
 from fixtures.leader_world import cluster_file
 
 from hamgr.api import requests as api
+from hamgr.cib import history
 from hamgr.cli import place
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import Live
@@ -190,3 +192,12 @@ def test_a_loss_is_accepted_for_the_replica_that_the_refusal_has_named() -> None
         day.order("switchover", resource="a")
     day.order("switchover", resource="a", accept_loss=True)
     assert [order.value for order in day.cluster_state.overrides.orders if order.name == "successor"] == ["db:2"]
+
+
+def test_two_instances_that_have_one_place_between_them_do_not_take_it_in_turns() -> None:
+    day = day_with("three", "threshold 1", prefers("n1", 5000, "a, role: Promoted"), prefers("n2", 200))
+    for name in ("db:1", "db:2"):
+        failed = partial(history.set_attributes, values={f"fail-count-{name}#start_0": "INFINITY"})
+        day.cluster_state.update("n1", failed)
+    day.order("ban", resource="a", node="n3", anyway=True)
+    assert len(done(day, "start db")) <= 2
