@@ -454,13 +454,14 @@ def test_so_it_is_by_a_stop_that_comes_before_the_monitor_knows(
     world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A move just then waited for the stop's timeout."""
+    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 1000)  # or it would be given up as any pod that does not end
     monkeypatch.setattr("hamgr_agents.pod._HUNG_S", 0.2)
     params = params_for(server_on_disk, world) | {"write_timeout": "1s"}
     agent, ctx, _ = monitored(context, params)
     world.script.stubborn.add("db-n1")
     disk.stall("pvc-1")
     assert agent.for_new_leader().perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "300ms"})).rc
-    result = agent.perform("stop", context("db", "n1", timeout_s=30.0, **params))
+    result = agent.perform("stop", replace(context("db", "n1", timeout_s=30.0, **params), timeout_s=30.0))
     assert "cannot be stopped: its processes do not end" in result.reason
 
 

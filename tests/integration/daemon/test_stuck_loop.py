@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 from fixtures.etcd import EtcdServer
+from fixtures.long import long_but
 from fixtures.waiting import wait_until
 
 from hamgr.store import Store
@@ -76,7 +77,7 @@ class Daemons:
         self.processes["n1"].send_signal(signal.SIGCONT)
 
 
-@pytest.fixture(params=["Python", "C", "SIGSTOP"])
+@pytest.fixture(params=long_but(["Python", "C", "SIGSTOP"], "Python", "C"))
 def daemons(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Daemons]:
     made = Daemons(tmp_path, request.param, {})
     yield made

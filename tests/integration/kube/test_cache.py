@@ -167,13 +167,10 @@ def test_knowledge_is_fresh_while_windows_come_and_go(kube: Kube, open_cache: Ca
     assert Cache(kube, kinds=(POD, NODE)).staleness_s() == float("inf")  # before it was started
     cache = open_cache(kube, kinds=(POD, NODE), window_s=1)
     assert cache.wait_synced(5)
-    ages: list[float] = []
-
-    def watched_long_enough() -> bool:
+    ages, until = [], time.monotonic() + 3.5  # more than three windows
+    while time.monotonic() < until:
         ages.append(cache.staleness_s())
-        return len(ages) > 200
-
-    wait_until(watched_long_enough)  # more than two windows
+        time.sleep(0.01)
     assert max(ages) < 1.5
 
 
@@ -187,7 +184,7 @@ def test_a_frozen_server_makes_knowledge_old_and_a_thawed_one_new(
     assert cache.wait_synced(5)
     wait_until(lambda: cache.staleness_s(POD) < 0.3)
     proxy.freeze()
-    wait_until(lambda: cache.staleness_s(POD) > 1.0)
+    wait_until(lambda: cache.staleness_s(POD) > 2.5)  # what is answered after the thaw was asked before it
     assert cache.seen_for_s(POD) == cache.back_for_s(POD) == 0.0
     proxy.thaw()
     wait_until(lambda: cache.staleness_s(POD) < 0.5)
