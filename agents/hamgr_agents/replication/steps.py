@@ -84,15 +84,17 @@ def follow(session: Session, source: Source) -> None:
     """
     import pymysql
 
-    was_master = replication(session) is None
-    if not was_master:
+    now = replication(session)
+    if now is not None:
         with session.patience(_SILENT_MASTER_S):
             session.run("STOP SLAVE")
     session.run("SET GLOBAL read_only = 1")
-    if was_master:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
+    if now is None:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
         end_stuck_readers(session)
-    _count_as_applied(session)
+        _count_as_applied(session)
+    else:
+        _note_last_statement(session, now)
     apply_without_waiting(session)
     session.run("SET GLOBAL rpl_semi_sync_slave_enabled = 1")
     tls = ", MASTER_SSL = 1, MASTER_SSL_CA = %s, MASTER_SSL_VERIFY_SERVER_CERT = 0" if source.ca else ", MASTER_SSL = 0"
@@ -137,11 +139,22 @@ def apply_without_waiting(session: Session) -> None:
 
 def _count_as_applied(session: Session) -> None:
     """On a snapshot of a master's disk, or an adopted one, the binary log is of another server's writing, which
-    gtid_current_pos does not count: a replica would fetch all of it again, and a copy would have no position. So is
-    a DDL statement right after which a replica has crashed: to note it as applied is a commit of its own."""
+    gtid_current_pos does not count: a replica would fetch all of it again, and a copy would have no position."""
     counted, written = session.rows("SELECT CAST(@@gtid_current_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
     if not position(counted).covers(position(written)):
         session.run("SET GLOBAL gtid_slave_pos = %s", last_of(f"{counted},{written}"))
+
+
+def _note_last_statement(session: Session, now: Replication) -> None:
+    """Count a DDL statement as applied right after which a replica has crashed: to note that is a commit of its own.
+
+    Nothing else that only the binary log has. A transaction is noted by its own commit: without the note its rows are
+    lost as well. And what was written here may have the number of something that was received.
+    """
+    noted, logged = session.rows("SELECT CAST(@@gtid_slave_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
+    have = position(noted)
+    if have.lacks(position(logged)) == 1 and _all_received(session, now, have).statement == writers(logged).since(have):
+        _count_as_applied(session)
 
 
 def applied(session: Session, need: Position, wait_s: float) -> bool:
@@ -414,14 +427,9 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
         now = replication(session)
     if now is None or now.sql or now.io != "No":
         return 0
-    noted, logged = session.rows("SELECT CAST(@@gtid_slave_pos AS CHAR), CAST(@@gtid_binlog_pos AS CHAR)")[0]
-    have = position(noted)
+    _note_last_statement(session, now)
+    have = position(str(session.one("SELECT @@gtid_slave_pos")))
     found = _all_received(session, now, have)
-    unnoted = writers(logged).since(have)
-    if unnoted and not unnoted.beyond(found.writers):  # else it was written here, and only has the same number
-        _count_as_applied(session)
-        have = highest((have, unnoted.position()))
-        found = _all_received(session, now, have)
     why = ""
     if found.first is not None and not have.covers(found.whole):
         why = _apply(session, *found.first, found.whole, wait_s)
@@ -477,11 +485,11 @@ def _why_unapplied(session: Session, end: Position, until: float) -> str:
 @dataclass(slots=True)
 class _Received:
     """What the relay logs have. first: file and offset of the first transaction that was not applied. whole: up to the
-    last one that is there whole. unread: the file that could not be read to its end; empty: there is none. writers:
-    whose transactions are there."""
+    last one that is there whole. unread: the file that could not be read to its end; empty: there is none. statement:
+    the GTID of the first one, if that is a statement by itself, as DDL is."""
 
     first: tuple[str, int] | None = None
-    writers: Writers = field(default_factory=Writers)
+    statement: Writers | None = None
     whole: Position = field(default_factory=Position)
     unread: str = ""
 
@@ -507,9 +515,9 @@ def _received(session: Session, now: Replication, have: Position) -> _Received:
                 if kind == "Gtid":  # "BEGIN GTID 0-1-12", or "GTID 0-1-12" of a statement that is a group by itself
                     before, _, gtid = info.rpartition("GTID ")
                     named = writers(gtid.split()[0])
-                    group, alone, found.writers = named.position(), not before, found.writers.joined(named)
+                    group, alone = named.position(), not before
                     if found.first is None and not have.covers(group):
-                        found.first = (file, start)
+                        found.first, found.statement = (file, start), named if alone else None
                 elif group and _ends_group(kind, info, alone=alone):
                     found.whole, group = highest((found.whole, group)), Position()
         except _Unreadable as error:

@@ -109,6 +109,27 @@ def test_a_replica_that_has_crashed_right_after_ddl_can_take_over(databases: Dat
     assert replica.ids() == ROWS
 
 
+@pytest.mark.parametrize(("rows", "master_lives"), [(1, True), (1, False), (3, False)])
+def test_rows_that_only_a_replicas_binary_log_has_do_not_count_as_applied(
+    databases: Databases, rows: int, master_lives: bool
+) -> None:
+    """As after a crash with innodb_flush_log_at_trx_commit = 0, or on storage that has dropped a flush."""
+    made = started(databases, 2)
+    master, replica = made.databases
+    master.sql(*INSERTS[:rows])
+    wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
+    replica.sql("STOP SLAVE SQL_THREAD", "SET sql_log_bin = 0", "DELETE FROM app.t", *[NOT_NOTED] * rows)
+    replica.kill()
+    replica.start()
+    if master_lives:
+        wait_until(lambda: made.tend(1).broken, 10)
+    else:
+        master.kill()
+        made.gone = {0}
+        with pytest.raises(Refused, match="out-of-order"):
+            made.promote(1)
+
+
 def test_what_a_replica_has_written_itself_stands_for_nothing_that_it_has_received(databases: Databases) -> None:
     made = started(databases, 2)
     replica = crashed_with_unapplied(made, *INSERTS)
