@@ -19,7 +19,14 @@ from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.beside import Busy, as_being_started, beside, bound_to_unprobed, busy_with
-from hamgr.controller.transition.busy_replicas import monitored_meanwhile, of_replicas, past, stops_of_replicas
+from hamgr.controller.transition.busy_replicas import (
+    as_not_promoted,
+    holds_up_others,
+    monitored_meanwhile,
+    of_replicas,
+    past,
+    stops_of_replicas,
+)
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.disk_order import extra_edges, holds_disk
@@ -126,7 +133,7 @@ class Scheduling:
         states = [self._cluster_state.state(node) for node in self._cluster_state.memberships]
         unknown = fenced - {action.node for action in transition.actions if action.task == "stonith"}
         configured, operations = self._cluster.configured, self._transitions.left_operations
-        passed = of_replicas(operations, self._stops_of_replicas, configured)
+        passed = [each for each in self._of_replicas() if not holds_up_others(transition, each, configured)]
         busy = busy_with((each for each in operations if each not in passed), unknown, states, configured)
         return self._begin(transition, passed, busy, limits, why)
 
@@ -171,6 +178,7 @@ class Scheduling:
     def _answer(self) -> tuple[Transition, Limits]:
         self._start_rules.settle()
         cib = as_being_started(self._cluster.cib(), self._transitions.left_operations)
+        cib = as_not_promoted(cib, self._of_replicas())
         options = read_options(cib, int(self._parts.now()))
         self._recheck_s = options.duration_ms("cluster-recheck-interval") / 1000
         return self._one_at_a_time(cib, self._schedule(cib)), Limits.of(options)
@@ -270,6 +278,9 @@ class Scheduling:
 
     def _is_sound(self, action: GraphAction) -> bool:
         return not history.awaits_stop(self._cluster_state.state(action.node), action.entry)
+
+    def _of_replicas(self) -> list[GraphAction]:
+        return of_replicas(self._transitions.left_operations, self._stops_of_replicas, self._cluster.configured)
 
     def _note_stops_of_replicas(self, transition: Transition) -> None:
         """Now: later on the master may have been demoted, and the records would not tell which of the two it was."""

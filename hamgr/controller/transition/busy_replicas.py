@@ -10,14 +10,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.model import Cib
+from hamgr.cib.scores import INFINITY
 from hamgr.controller.transition.beside import bound_together
 from hamgr.controller.transition.disk_order import disks_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.controller.transition.promotions_first import waiting_for
 from hamgr.controller.transition.putting_off import ASIDES, without
 from hamgr.controller.tree import Configured, tree, whole_of
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.executor.sets import PROMOTED, Peer, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _OF_ROLES = ("promote", "promoted", "demote", "demoted")
@@ -42,6 +45,24 @@ def of_replicas(
     known = (each for each in operations if each.resource in configured.primitives)
     of_sets = (each for each in known if configured.unique.get(base_of(each.resource)))
     return [each for each in of_sets if each.task == "start" or (each.task == "stop" and _place(each) in stops)]
+
+
+def as_not_promoted(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
+    """The state in which the replicas that are being stopped by these operations have no promotion score. The
+    scheduler takes them to run, and would have the set wait for their turn."""
+    for stop in (each for each in operations if each.task == "stop"):
+        state = history.node_state(cib, stop.node)
+        cib = history.with_node_state(cib, history.set_attributes(state, promotion_score(stop.resource, -INFINITY)))
+    return cib
+
+
+def holds_up_others(transition: Transition, operation: GraphAction, configured: Configured) -> bool:
+    """Whether something else is to be stopped after this replica. Then all of the set has to be, and the rest of it
+    serves until that can be finished."""
+    clone = configured.clones[base_of(operation.resource)]
+    stops = {action.id: action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")}
+    later = with_what_waits(transition.edges, (key for key in stops if stops[key].resource == operation.resource))
+    return any(configured.clones.get(base_of(stops[key].resource)) != clone for key in later & stops.keys())
 
 
 def past(transition: Transition, operation: GraphAction, configured: Configured) -> Transition:

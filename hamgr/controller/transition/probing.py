@@ -8,12 +8,12 @@ restart), so that such a plan is not made. Pure: transition in, transition out.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState
 from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.putting_off import without
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -34,15 +34,7 @@ def probes_first(transition: Transition, in_doubt: Collection[str] = ()) -> Tran
     real = [action for action in put_off if action.kind != "pseudo"]
     if not real or any(action.task == "stonith" for action in real):
         return transition
-    actions = tuple(action for action in transition.actions if action.id not in behind)
-    begun = {action.resource for action in actions if action.kind == "rsc" and not is_probe(action)}
-    waiting = {action.resource for action in real} - begun
-    return replace(
-        transition,
-        actions=actions,
-        edges=tuple(edge for edge in transition.edges if edge[1] not in behind),
-        summary=tuple(line for line in transition.summary if line.task or line.resource not in waiting),
-    )
+    return without(transition, behind)
 
 
 def before_promotions(transition: Transition, states: Iterable[NodeState]) -> Iterator[tuple[int, int]]:

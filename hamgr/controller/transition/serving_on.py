@@ -45,8 +45,13 @@ def serving_on(
 def _pauses(whole: Transition, is_sound: Callable[[GraphAction], bool]) -> dict[int, _Service]:
     """The stops and demotions of what has not failed and is to come back, with what they take away."""
     planned = _brought_up(whole.actions)
-    ends = (action for action in whole.actions if _is_real(action) and action.task in _UNDONE_BY)
-    return {action.id: _service(action) for action in ends if _service(action) in planned and is_sound(action)}
+    found = {}
+    for action in (each for each in whole.actions if _is_real(each) and each.task in _UNDONE_BY):
+        # The promotion of a master that is to be restarted is not planned before it runs again.
+        back = [each for each in (_service(action), ("start", action.resource)) if each in planned]
+        if back and is_sound(action):
+            found[action.id] = back[0]
+    return found
 
 
 def _needed(whole: Transition, walked: Transition, pauses: Mapping[int, _Service]) -> set[int]:

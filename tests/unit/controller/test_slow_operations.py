@@ -134,3 +134,29 @@ def test_what_the_set_is_ordered_after_is_not_stopped_before_its_replica_is() ->
     day.slow_ops.clear()
     day.rest()
     assert not day.truth
+
+
+@pytest.mark.parametrize(("order", "slow"), [("move", "stop db:1"), ("move", "start db:1"), ("restart", "stop db:1")])
+def test_the_master_serves_while_what_the_set_is_ordered_after_cannot_be_stopped(order: str, slow: str) -> None:
+    day = SetDay(file_with("pair", "app", "order: {first: app, then: a}"))
+    day.rest()
+    day.sick.add(("db:1", "n3"))
+    day.hold(slow)
+    day.order(order, resource="app", **{"node": "n2"} if order == "move" else {})
+    assert serves(day), day.trace
+
+
+def test_the_other_replica_takes_over_during_a_restart_in_turn() -> None:
+    day = day_with("three")
+    day.order("restart", resource="a")
+    day.hold("stop db:1")
+    day.lose(day.masters()[0][1])
+    assert serves(day)
+
+
+def test_a_refresh_tells_of_no_promotion() -> None:
+    day = day_with("three notify")
+    day.told.clear()
+    day.order("cleanup", everything=True)
+    day.rest()
+    assert not [text for code, text in day.told if code == "decision" and "Promote" in text]
