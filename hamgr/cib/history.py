@@ -426,8 +426,12 @@ def _with_digests(state: NodeState, resource: str, changed: Callable[[str], str]
 
 def is_outdated(state: NodeState, resource: str) -> bool:
     """Whether a resource was not started again since it was made `outdated`."""
-    started = last_start(state, resource)
-    return started is not None and started.digest.startswith(_OUTDATED)
+    return any(was_made_outdated(entry) for entry in state.resources if entry.id == resource)
+
+
+def was_made_outdated(entry: ResourceHistory) -> bool:
+    """The same, of its history."""
+    return entry.started is not None and entry.started.digest.startswith(_OUTDATED)
 
 
 def last_start(state: NodeState, resource: str) -> Started | None:

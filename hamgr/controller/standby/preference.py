@@ -52,7 +52,15 @@ class StandbyPreference:
 
         For all of them at once: when a node is drained, there are as many as it has pods. Raises NotYet."""
         left = [(resource, node) for resource, node in self._failed if not self._follow_disk(resource)]
-        self._drawn |= self._draw([each for each in left if self._may_go(*each)], self._staying_apart)
+        going = [(self._with_standby(resource), node) for resource, node in left if self._may_go(resource, node)]
+        self._drawn |= self._draw(going, self._staying_apart)
+
+    def _with_standby(self, resource: str) -> str:
+        """Of the members of its group that are restarted with a resource, the first that has a standby: the database
+        on a disk that has failed. Else the resource itself."""
+        configured = self._cluster.configured
+        restarted = configured.companions(resource)[configured.place_of(resource) :]
+        return next(filter(self._standby_of, restarted), resource)
 
     def _follow_disk(self, resource: str) -> bool:
         """Draw a resource's group to the standby that runs already, whatever it prefers. False: there is none."""
@@ -77,7 +85,8 @@ class StandbyPreference:
     def prefer_standby(self, resource: str, node: str) -> None:
         """The same for an instance that is about to be fenced, here and now: the fence goes by where it will start."""
         if self._may_go(resource, node):
-            self._draw([(resource, node)], partial(preference_rule.staying, now=self._cluster.time()))
+            staying = partial(preference_rule.staying, now=self._cluster.time())
+            self._draw([(self._with_standby(resource), node)], staying)
 
     def _standby_of(self, resource: str) -> str:
         return self._standbys.running_standby_of(resource) or self._standbys.standby_of(resource)
@@ -85,7 +94,7 @@ class StandbyPreference:
     def _may_go(self, resource: str, node: str) -> bool:
         """Not one that has broken down by itself both here and at its standby: what is wrong with the application must
         not have it tour all nodes. A pod that was deleted or evicted says nothing against the application."""
-        standby = self._standby_of(resource)
+        standby = self._standby_of(self._with_standby(resource))
         states = (self._cluster_state.state(each) for each in (node, standby))
         return bool(standby) and not all(_broke_down(state, resource) for state in states)
 

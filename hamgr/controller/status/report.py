@@ -411,6 +411,12 @@ class Reporter:
             yield Finding("kept-off", f"{why}: {', '.join(resources)} will not be started there while another node can")
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
+        for node in self._cluster.nodes:
+            state = self._cluster_state.state(node)
+            due = [e.id for e in state.resources if history.is_active(e) and history.was_made_outdated(e)]
+            if due and self._cluster.in_maintenance(node):
+                text = f"{', '.join(due)} on {node} is restarted once its node's maintenance is over"
+                yield Finding("restart-waits", f"{text}: `hamgr maintenance off {node}`", node=node)
 
     def _nodes_that_leave(self) -> Iterator[Finding]:
         for node in self._cluster.leaving:

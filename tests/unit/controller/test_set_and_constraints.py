@@ -5,11 +5,12 @@ from __future__ import annotations
 import io
 from dataclasses import asdict
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 from fixtures.day_world import SetDay, file_with
-from fixtures.leader_world import cluster_file
+from fixtures.leader_world import cluster_file, published_by, reporter_of
 
 from hamgr.api import requests as api
 from hamgr.cib import history
@@ -201,3 +202,19 @@ def test_two_instances_that_have_one_place_between_them_do_not_take_it_in_turns(
         day.cluster_state.update("n1", failed)
     day.order("ban", resource="a", node="n3", anyway=True)
     assert len(done(day, "start db")) <= 2
+
+
+def test_the_status_tells_of_a_restart_that_waits_for_the_end_of_a_maintenance() -> None:
+    def told() -> list[str]:
+        day.rest()
+        findings = published_by(
+            reporter_of(day, SimpleNamespace(token=SimpleNamespace(revision=7), node="n1"))
+        ).findings
+        return [finding.text for finding in findings if finding.code == "restart-waits"]
+
+    day = day_with("three")
+    day.order("maintenance", node="n1", on=True)
+    day.order("restart", resource="a")
+    assert told() == ["db:2 on n1 is restarted once its node's maintenance is over: `hamgr maintenance off n1`"]
+    day.order("maintenance", node="n1", on=False)
+    assert told() == []

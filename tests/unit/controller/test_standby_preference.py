@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 from fixtures.leader_world import FILE, NODES, World
+from fixtures.stepped_world import GROUP, at_rest
 
 from hamgr.cib.history import set_attributes
 from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.placement.preference_rule import mark
 from hamgr.controller.standby.preference import StandbyPreference
+from hamgr.executor.ocf import Ocf
 from hamgr.fencer.reasons import reason
 
 
@@ -99,6 +101,18 @@ def fails(world: World, rc: int, standby: str) -> str:
     world.settle()
     (node,) = world.where("db")
     return node
+
+
+@pytest.mark.parametrize(("member", "moves"), [("disk", True), ("svc", False)])
+def test_a_failure_below_the_database_draws_it_to_its_standby_and_one_above_does_not(member: str, moves: bool) -> None:
+    world = at_rest(GROUP)
+    (node,) = world.where("db")
+    other = next(name for name in NODES if name != node)
+    world.standby_of = lambda resource: other if resource == "db" else ""
+    world.fail(member, Ocf.NOT_RUNNING)
+    world.rest()
+    assert world.where("db") == [other if moves else node]
+    assert marked(world) == []
 
 
 @pytest.mark.parametrize(
