@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from fixtures.live_cluster import stays
+from fixtures.long import long_but
 from hamgr_sandbox import processes
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]
@@ -27,7 +28,7 @@ def test_api_server_killed_and_back(live):
     assert len(live.fences()) == fences
 
 
-@pytest.mark.parametrize("how", ["killed", "frozen"])
+@pytest.mark.parametrize("how", long_but(["killed", "frozen"], "frozen"))
 def test_etcd_away_for_longer_than_every_lease(live, how):
     identity, fences = live.identity(), len(live.fences())
     token = live.store.get("leader").create_revision

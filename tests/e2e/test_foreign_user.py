@@ -6,6 +6,7 @@ import re
 
 import pytest
 from fixtures.live_cluster import CLUSTER
+from fixtures.long import long_but
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
 _PODS = "/api/v1/namespaces/default/pods"
@@ -21,7 +22,7 @@ def _backup(node: str) -> dict[str, object]:
     return {"metadata": {"name": "backup"}, "spec": spec}
 
 
-@pytest.mark.parametrize("where", ["beside the standby", "on the third node"])
+@pytest.mark.parametrize("where", long_but(["beside the standby", "on the third node"], "beside the standby"))
 def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
     host, standby = live.host(), live.standby()
     (third,) = {"n1", "n2", "n3"} - {host, standby}

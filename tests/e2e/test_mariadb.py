@@ -55,6 +55,7 @@ def test_mariadb_survives_a_disk_that_hangs_and_one_that_has_become_read_only(st
         assert stage.active_pod()["spec"]["nodeName"] != host, name
 
 
+@pytest.mark.long
 def test_a_pod_that_is_evicted_from_a_disk_that_hangs_is_not_waited_for_until_the_stop_times_out(stage):
     """Nobody can ask a server that shuts down; the hamgrd on its node sees its threads wait."""
     hung = next(act for act in SINGLE_ACTS if act.name == "disk-hung")
@@ -90,6 +91,7 @@ def test_a_full_disk_is_critical_and_moves_nothing(stage):
     assert stage.active_pod()["metadata"]["uid"] == before
 
 
+@pytest.mark.long
 def test_a_changed_template_is_told_until_the_instance_was_started_anew(stage):
     """`kubectl set image` changes nothing that runs: hamgr restarts no database by itself."""
 

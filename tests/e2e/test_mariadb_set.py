@@ -23,7 +23,7 @@ def stage(tmp_path_factory):
         yield made
 
 
-@pytest.mark.parametrize("name", long_but(ACTS, "host-crashed", "host-partitioned", "switchover"))
+@pytest.mark.parametrize("name", long_but(ACTS, "host-crashed", "switchover"))
 def test_no_acknowledged_row_is_lost(stage, name):
     number = ACTS.index(name)
     act = REPLICATED_ACTS[number]

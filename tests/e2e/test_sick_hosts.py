@@ -129,6 +129,7 @@ def test_a_restarted_kubelet_that_is_not_ready_at_first(live: LiveCluster) -> No
     assert (live.identity(), len(live.fences())) == (identity, fences)
 
 
+@pytest.mark.long
 def test_kubelets_that_all_lose_the_api_server(live: LiveCluster) -> None:
     """As when their load balancer fails. Nothing could start elsewhere, so what runs is left alone, also
     when its hamgrd dies."""

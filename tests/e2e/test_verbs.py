@@ -64,6 +64,7 @@ def test_a_resource_is_restarted_looked_for_and_its_failures_are_forgotten(live)
     assert len(live.fences()) == fences
 
 
+@pytest.mark.long
 def test_a_ticket_lets_a_resource_run(live):
     file = yaml.safe_load(CLUSTER)
     file["resources"].append({"id": "report", "agent": "dummy"})

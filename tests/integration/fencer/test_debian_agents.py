@@ -51,6 +51,7 @@ def described() -> dict[str, Metadata | str]:
         return dict(zip((agent.name for agent in agents), pool.map(ask, agents), strict=True))
 
 
+@pytest.mark.long
 def test_the_metadata_of_every_agent_is_understood_or_refused_with_a_sentence(
     described: dict[str, Metadata | str],
 ) -> None:

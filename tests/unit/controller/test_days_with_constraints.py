@@ -18,6 +18,7 @@ from random import Random
 import pytest
 from fixtures.day_world import SetDay, file_with
 from fixtures.leader_world import NODES
+from fixtures.long import long_after
 
 from hamgr.cib.instances import base_of
 from hamgr.controller.requests.refusal import Refusal
@@ -190,7 +191,7 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
     return found
 
 
-@pytest.mark.parametrize("seed", range(FIRST, FIRST + COUNT))
+@pytest.mark.parametrize("seed", long_after(12, range(FIRST, FIRST + COUNT)))
 def test_a_master_serves_whenever_one_may(seed: int) -> None:
     chance, delays = Random(seed), Random(f"delays {seed}")
     features = some_features(chance)

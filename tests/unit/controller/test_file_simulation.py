@@ -15,6 +15,7 @@ from random import Random
 
 import pytest
 from fixtures.leader_world import NODES, World
+from fixtures.long import long_after
 
 from hamgr.cib import history
 from hamgr.executor.ocf import ExecStatus
@@ -147,7 +148,7 @@ FOUND = (
 )
 
 
-@pytest.mark.parametrize("seed", [*range(FIRST, FIRST + COUNT), *FOUND])
+@pytest.mark.parametrize("seed", [*long_after(8, range(FIRST, FIRST + COUNT)), *FOUND])
 def test_whatever_is_applied_no_disk_has_two_users(seed: int) -> None:
     chance, world = Random(seed), Disks(FILES[0])
     world.settle()

@@ -14,6 +14,7 @@ from random import Random
 
 import pytest
 from fixtures.leader_world import NODES, World
+from fixtures.long import long_after
 
 from hamgr.api.requests import Debug
 from hamgr.cib import history
@@ -232,7 +233,7 @@ FOUND = (
 
 
 @pytest.mark.parametrize("slow", [False, True])
-@pytest.mark.parametrize("seed", [*range(FIRST, FIRST + COUNT), *FOUND])
+@pytest.mark.parametrize("seed", [*long_after(12, range(FIRST, FIRST + COUNT)), *FOUND])
 def test_nothing_runs_twice_and_the_leader_comes_to_rest(seed: int, slow: bool) -> None:
     play = Play(seed, slow=slow)
     try:

@@ -17,6 +17,7 @@ from random import Random
 import pytest
 from fixtures.day_world import Day
 from fixtures.leader_world import NODES
+from fixtures.long import long_after
 from fixtures.stepped_world import GROUP, SET
 
 from hamgr.controller.requests.refusal import Refusal
@@ -82,7 +83,7 @@ def happenings(day: Day, chance: Random, undo: list[Callable[[], None]]) -> dict
     }
 
 
-@pytest.mark.parametrize("seed", range(FIRST, FIRST + COUNT))
+@pytest.mark.parametrize("seed", long_after(12, range(FIRST, FIRST + COUNT)))
 def test_all_is_well_again_once_the_orders_are_taken_back(seed: int) -> None:
     chance = Random(seed)
     day = Day(some_file(chance))

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 import pymysql
 import pytest
 from fixtures.databases import Database, needs_mariadb
+from fixtures.long import long_after
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import tending
@@ -228,7 +229,7 @@ class Walk:
                 )
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", long_after(1, SEEDS))
 def test_no_history_loses_a_row_unannounced(
     databases: Callable[[int], list[Database]], seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
