@@ -179,7 +179,7 @@ class _Begun:
     go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
     last_resort: the node was chosen though its kubelet does not work, so no other can have it. displaced: the
     standby that it has sent away for its room, until that is gone; room_by: when it gives that up. taken: the UID of
-    the pod whose readiness is all that is left to wait for."""
+    the pod whose readiness is all that is left to wait for; was_coming_up: there has been such a one."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
@@ -188,6 +188,7 @@ class _Begun:
     displaced: Obj | None = None
     room_by: float = inf
     taken: str = ""
+    was_coming_up: bool = False
 
 
 class Turns:
@@ -339,7 +340,7 @@ class PodAgent(Agent):
             return ActionResult(Ocf.ERR_GENERIC, f"{judged.why}, and {why}")
         if judged.restarts and (why := self._why_it_crashes(ctx, pod, judged, begun)):
             return why
-        begun.taken = uid_of(pod)
+        begun.taken, begun.was_coming_up = uid_of(pod), True
         return self._progress(ctx, pod, judged)
 
     def _make_room(self, ctx: ActionContext, pod: Obj, begun: _Begun) -> Due | None:
@@ -420,6 +421,8 @@ class PodAgent(Agent):
             return _left_to_kubelet(ctx, f"an earlier pod {name} may still run: {held}", anyway=begun.last_resort)
         if begun.full:
             return waiting(f"pod {name} cannot start: {begun.full}")
+        if begun.was_coming_up and _is_cordoned(ctx):  # with a new pod there, `kubectl drain` would say "drained"
+            return waiting(f"pod {name} was taken off the cordoned node {ctx.node} while it started")
         with _TURNS.of(self._contested(ctx, wanted)[0]):
             if (rival := self._rival(ctx, wanted)) is not None:
                 return self._beside(ctx, wanted, rival)
@@ -834,6 +837,10 @@ def _coming_up(ctx: ActionContext, uid: str) -> Obj | None:
         return None
     judged = judge_pod(pods[0])
     return pods[0] if judged.state in _ON_ITS_WAY and not judged.restarts else None
+
+
+def _is_cordoned(ctx: ActionContext) -> bool:
+    return bool(((access(ctx).cache.get(NODE, ctx.node) or {}).get("spec") or {}).get("unschedulable"))
 
 
 def _longest_grace_s(ctx: ActionContext) -> float:

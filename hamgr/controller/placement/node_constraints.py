@@ -15,7 +15,7 @@ from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource
+from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.templates import listed_in, spec_in
@@ -236,7 +236,8 @@ def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
 
 def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
     """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it with a kubelet
-    that will not start that pod, nor where the pod has failed and Kubernetes would not put it."""
+    that will not start that pod, nor where the pod has failed, or gone during its start, and Kubernetes would not put
+    it."""
     if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
         return False
     if rule.code not in (*_KEPT_OFF, NO_KUBELET):
@@ -245,7 +246,15 @@ def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primiti
     entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]
     if not entries or any(history.may_run(entry) for entry in entries):  # what was forgotten may serve
         return True
-    return rule.code != NO_KUBELET and history.fail_counts(state).keys().isdisjoint(entry.id for entry in entries)
+    if rule.code == NO_KUBELET or any(map(_was_started_in_vain, entries)):
+        return False
+    return history.fail_counts(state).keys().isdisjoint(entry.id for entry in entries)
+
+
+def _was_started_in_vain(entry: ResourceHistory) -> bool:
+    """Such a start is on record as a probe that has found nothing."""
+    last = _newest(entry.ops)
+    return entry.started is not None and last is not None and last.operation == "monitor"
 
 
 def runs_well(state: NodeState, ids: Collection[str]) -> bool:

@@ -209,6 +209,24 @@ def refuse_while_untended(parts: Parts, node: str, resource: str = "") -> None:
             raise _refusal(master, risk, "mend that first; `--anyway` stops it all the same")
 
 
+def refuse_while_heirs_start(parts: Parts, node: str, resource: str = "") -> None:
+    """Raises Refusal where a master would be stopped on the node just before a replica could take over from it.
+
+    resource: a replicated set; empty: any.
+    """
+    changing = {action.resource for action in parts.transitions.unfinished if action.task == "start"}
+    for primitive in [_with_roles(parts, resource)[1]] if resource else parts.cluster.configured.unique:
+        peers = parts.peers.of(primitive)
+        master = next((peer for peer in peers if peer.role == PROMOTED and peer.node == node and peer.score > 0), None)
+        others = [peer for peer in peers if peer is not master]
+        coming = [peer.instance for peer in others if peer.instance in changing]
+        able = (peer for peer in others if peer.instance not in changing and is_in_step(peer.instance, peer.attributes))
+        if master is not None and not master.lost and coming and not any(able):
+            text = f"writes would wait until {master.instance} is started elsewhere: {coming[0]} is being started, and"
+            advice = "try again when it follows; `--anyway` stops the master all the same"
+            raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
+
+
 def _untended(peers: Sequence[Peer]) -> Peer | None:
     """The master, if its agent cannot look after it."""
     return next((peer for peer in peers if peer.untended), None)

@@ -40,7 +40,7 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.controller.transition.serving_on import serving_on
-from hamgr.controller.transition.staying import no_second_master, staying
+from hamgr.controller.transition.staying import no_second_master, staying, to_a_replica
 from hamgr.executor.sets import is_in_step
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
@@ -211,8 +211,9 @@ class Scheduling:
         told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, resting, left_alone)
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
-        sets = (peers_of(name) for name in sorted(promoted) if configured.unique.get(name))
+        sets = [peers_of(name) for name in sorted(promoted) if configured.unique.get(name)]
         is_held = chosen is not transition  # the end of a maintenance is news by itself
+        told, chosen = to_a_replica(told, chosen, sets, self._schedule)
         chosen, blocked = no_second_master(told, chosen, sets, self._schedule, left_alone)
         why += stays + blocked
         if is_held or blocked:

@@ -1,4 +1,5 @@
-"""A master that serves keeps its role while nobody could take it over, whatever locations say. Pure.
+"""A master that serves keeps its role while nobody could take it over, whatever locations say; one that has failed
+leaves it to a replica. Pure.
 
 The clients' service is stopped before the demotion is tried. Were that left to the agent's refusal, the scheduler would
 order the same again and again, and never start the service where the master still is.
@@ -58,6 +59,25 @@ def staying(
                 told += [why] if stays else []
                 break
     return cib, transition, tuple(told)
+
+
+def to_a_replica(
+    cib: Cib, transition: Transition, sets: Iterable[Sequence[Peer]], schedule: Callable[[Cib], Transition]
+) -> tuple[Cib, Transition]:
+    """What the scheduler is told, and its transition in which a replica that is in step takes over from a master that
+    has failed. By the score that it has left behind that one would be started anew first, and writes wait for it.
+
+    sets: the instances of each that it promotes.
+    """
+    for peers in sets:
+        again = (peer for peer in peers if does(transition, "stop", [peer]) and does(transition, "promote", [peer]))
+        failed = [peer for peer in again if history.awaits_stop(history.node_state(cib, peer.node), peer.instance)]
+        heirs = [peer for peer in peers if peer.role == UNPROMOTED and _could_take_over(peer, transition)]
+        if failed and heirs:
+            told = _scored(cib, failed, -INFINITY)
+            if does(other := schedule(told), "promote", heirs):
+                cib, transition = told, other
+    return cib, transition
 
 
 def no_second_master(

@@ -1261,3 +1261,25 @@ def test_what_went_missing_after_the_pod_was_made_is_waited_for_without_it(
     assert result.waiting
     assert "Secret default/db-root" in result.reason
     assert gone(world.kube, "db-n1")
+
+
+@pytest.mark.parametrize("cordoned", [True, False])
+def test_a_pod_that_is_evicted_while_it_starts_is_not_made_again_on_a_cordoned_node(
+    world: ScriptedCluster, context: Context, agent: PodAgent, cache: Cache, cordoned: bool
+) -> None:
+    world.script.unready.add("db-n1")
+    with ThreadPoolExecutor(1) as pool:
+        start = pool.submit(agent.perform, "start", context("db", "n1", template=PLAIN))
+        wait_until(lambda: (cache.get(POD, "db-n1", "default") or {}).get("status", {}).get("phase") == "Running")
+        world.kube.patch_merge(NODE.path("n1"), {"spec": {"unschedulable": cordoned}})
+        try:
+            wait_until(lambda: bool(cache.get(NODE, "n1")["spec"].get("unschedulable")) is cordoned)
+            first = uid_of(pod(world.kube, "db-n1"))
+            world.kube.delete(POD.path("db-n1", "default"), uid=first, grace=30)
+            wait_until(lambda: (now := find(world.kube, "db-n1", "default")) is None or uid_of(now) != first)
+            world.script.unready.clear()
+            world.nudge()
+            result = start.result(20)
+        finally:
+            world.kube.patch_merge(NODE.path("n1"), {"spec": {"unschedulable": None}})
+    assert (result.waiting, find(world.kube, "db-n1", "default") is None) == (cordoned, cordoned)

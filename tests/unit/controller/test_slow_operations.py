@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 from fixtures.day_world import SetDay, file_with
+
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
 
 FILES = ["pair", "pair notify app", "three", "three notify reads"]
 FOLLOWS_THE_MASTER = "order: {first: a, first-action: promote, then: app, then-action: start}"
@@ -160,3 +165,50 @@ def test_a_refresh_tells_of_no_promotion() -> None:
     day.order("cleanup", everything=True)
     day.rest()
     assert not [text for code, text in day.told if code == "decision" and "Promote" in text]
+
+
+@pytest.mark.parametrize("how", ["gone", "sick"])
+@pytest.mark.parametrize("features", FILES)
+def test_writes_do_not_wait_for_the_start_of_a_master_that_has_failed(features: str, how: str) -> None:
+    day = day_with(features)
+    vanish(day, "db:0") if how == "gone" else day.sick.add(day.masters()[0])
+    day.hold("start db:0")
+    assert serves(day)
+
+
+def test_they_do_where_the_replica_is_behind() -> None:
+    day = day_with("pair")
+    day.behind["db:1"] = "1"
+    day.rest()
+    vanish(day, "db:0")
+    assert serves(day)
+    assert day.masters()[0][0] == "db:0"
+
+
+@pytest.mark.parametrize("slow", ["stop db:1", "start db:1"])
+@pytest.mark.parametrize("order", [{"kind": "standby", "on": True}, {"kind": "ban", "resource": "a"}], ids=str)
+def test_a_master_is_not_ordered_off_its_node_while_its_only_replica_is_restarted(
+    order: dict[str, Any], slow: str
+) -> None:
+    day = day_with("pair")
+    day.order("restart", resource="a")
+    day.hold(slow)
+    with pytest.raises(Refusal, match="db:1 is being started, and cannot take over yet"):
+        day.order(node="n2", **order)
+    day.order(node="n2", anyway=True, **order)
+
+
+@pytest.mark.parametrize(("features", "name"), [("pair", "db:1"), ("group", "db")])
+def test_a_pod_that_is_evicted_while_it_starts_takes_its_disk_off_the_cordoned_node(features: str, name: str) -> None:
+    day = day_with(features)
+    (node,) = day.where(name)
+    day.order("restart", resource="db")
+    day.hold(f"start {name}")
+    day.cordoned.add(node)
+    day.rest()
+    day.executor.in_flight.remove(start := day.slow_ops.pop())
+    day.leader.operation_ended(OpResult(start, Ocf.ERR_GENERIC, ExecStatus.DONE, "evicted", waiting=True))
+    day.rest()
+    day.time += 5
+    day.rest()
+    assert day.where(name) not in ([], [node])
