@@ -162,6 +162,7 @@ def _preference(step: Reason) -> str:
 
 def _company(step: Reason) -> str:
     primary, where, wanted = step.data["primary"], step.data["where"], int(step.data["wanted"])
+    primary = f"the promoted instance of {primary}" if "role" in step.data else primary
     if wanted >= INFINITY:
         return f"it has to be where {primary} is, which is {f'on {where}' if where else 'nowhere'}"
     if wanted <= -INFINITY:

@@ -140,9 +140,11 @@ def _apply_this_with(work: WorkingSet, rsc: Resource, constraint: Colocation) ->
     if archive is not None and not any_available(rsc.allowed):
         rsc.allowed = archive
     if work.explain:
-        primary = constraint.primary
-        nodes = dict.fromkeys(leaf.assigned_to.name for leaf in primary.leaves() if leaf.assigned_to is not None)
+        primary, promoted = constraint.primary, constraint.primary_role == PROMOTED
+        meant = (leaf for leaf in primary.leaves() if not promoted or leaf.next_role == PROMOTED)
+        nodes = dict.fromkeys(leaf.assigned_to.name for leaf in meant if leaf.assigned_to is not None)
         data: dict[str, str | int] = {"constraint": constraint.id, "primary": primary.id, "wanted": constraint.score}
+        data |= {"role": "Promoted"} if promoted else {}
         work.scores_changed("with-primary", rsc, before, where=" and ".join(nodes), **data)
 
 

@@ -17,7 +17,10 @@ from hamgr.cib import history
 from hamgr.cli import place
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import Live
+from hamgr.cli.render.why import render
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.output.explain import accounts
 
 
 def prefers(node: str, score: int | str, what: str = "a") -> str:
@@ -218,3 +221,12 @@ def test_the_status_tells_of_a_restart_that_waits_for_the_end_of_a_maintenance()
     assert told() == ["db:2 on n1 is restarted once its node's maintenance is over: `hamgr maintenance off n1`"]
     day.order("maintenance", node="n1", on=False)
     assert told() == []
+
+
+@pytest.mark.parametrize(("role", "where"), [(None, "on n2"), ("Unpromoted", "nowhere")])
+def test_a_service_is_said_to_follow_the_master_and_not_any_instance(role: str | None, where: str) -> None:
+    day = day_with("pair")
+    day.order("target-role", resource="a", role=role)
+    day.rest()
+    told = render(accounts(run(day.cluster.cib(), int(day.time), explain=True), "svc"))
+    assert f"it has to be where the promoted instance of a is, which is {where} " in told
