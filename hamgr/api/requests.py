@@ -452,7 +452,7 @@ class Reseed(Request[Done]):
 class Standby(Request[Done]):
     """Moves everything off a node, or lets it take part again.
 
-    anyway: though a foreign pod would keep a disk there, or hamgr cannot look after the master of a set that is there.
+    anyway: though a foreign pod would keep a disk there, or a master there cannot hand its role over now.
     """
 
     kind = "standby"

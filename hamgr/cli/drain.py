@@ -100,7 +100,7 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
 @click.option(
     "--anyway",
     is_flag=True,
-    help="Also when somebody else's pod would keep a disk there, or hamgr cannot look after its master.",
+    help="Also when somebody else's pod would keep a disk there, or its master cannot hand over now.",
 )
 @click.option(
     "--wait",

@@ -45,6 +45,7 @@ from hamgr.executor.sets import (
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7
+_WITHOUT_RESTART = ("ignore", "block", "demote")  # values of on-fail
 
 log = structlog.get_logger(__name__)
 
@@ -181,7 +182,8 @@ class OperationResults:
         if run is not None and action is not None and in_flight:
             (run.graph.fail if failed else run.graph.confirm)(action.id)
         if failed and result.op.interval_ms:
-            self._standby_preference.note_failure(result.op.name, result.op.node)
+            if result.op.meta.get("on-fail") not in _WITHOUT_RESTART:
+                self._standby_preference.note_failure(result.op.name, result.op.node)
             self._evicted |= {(executed.resource, node) for node in self._cordoned() if node == result.op.node}
         if not failed and result.op.task == "stop":
             self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))

@@ -133,7 +133,8 @@ class Scheduling:
         states = [self._cluster_state.state(node) for node in self._cluster_state.memberships]
         unknown = fenced - {action.node for action in transition.actions if action.task == "stonith"}
         configured, operations = self._cluster.configured, self._transitions.left_operations
-        passed = [each for each in self._of_replicas() if not holds_up_others(transition, each, configured)]
+        peers_of = self._parts.peers.of
+        passed = [each for each in self._of_replicas() if not holds_up_others(transition, each, configured, peers_of)]
         busy = busy_with((each for each in operations if each not in passed), unknown, states, configured)
         return self._begin(transition, passed, busy, limits, why)
 
@@ -213,7 +214,7 @@ class Scheduling:
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = [peers_of(name) for name in sorted(promoted) if configured.unique.get(name)]
         is_held = chosen is not transition  # the end of a maintenance is news by itself
-        told, chosen = to_a_replica(told, chosen, sets, self._schedule)
+        told, chosen = to_a_replica(told, chosen, sets, self._schedule, configured.companions)
         chosen, blocked = no_second_master(told, chosen, sets, self._schedule, left_alone)
         why += stays + blocked
         if is_held or blocked:

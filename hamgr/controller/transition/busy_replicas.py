@@ -7,7 +7,7 @@ Whether that replica may have what the others lack is for the agent to say. Pure
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from hamgr.cib import history
@@ -19,6 +19,7 @@ from hamgr.controller.transition.disk_order import disks_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.controller.transition.promotions_first import waiting_for
 from hamgr.controller.transition.putting_off import ASIDES, without
+from hamgr.controller.transition.staying import does
 from hamgr.controller.tree import Configured, tree, whole_of
 from hamgr.executor.sets import PROMOTED, Peer, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -56,9 +57,13 @@ def as_not_promoted(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
     return cib
 
 
-def holds_up_others(transition: Transition, operation: GraphAction, configured: Configured) -> bool:
-    """Whether something else is to be stopped after this replica. Then all of the set has to be, and the rest of it
-    serves until that can be finished."""
+def holds_up_others(
+    transition: Transition, operation: GraphAction, configured: Configured, peers_of: Callable[[str], Iterable[Peer]]
+) -> bool:
+    """Whether all of a set is to be stopped, and something else after this replica. Then the rest of the set serves
+    until that can be finished."""
+    if not all(does(transition, "stop", [peer]) for peer in peers_of(base_of(operation.resource)) if peer.node):
+        return False
     clone = configured.clones[base_of(operation.resource)]
     stops = {action.id: action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")}
     later = with_what_waits(transition.edges, (key for key in stops if stops[key].resource == operation.resource))

@@ -14,7 +14,7 @@ from hamgr.cib.model import Cib, Location
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import tree, whole_of
-from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import ALONE, PROMOTED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import Transition
 
 
@@ -43,7 +43,7 @@ def staying(
             tries = [_scored(_unbound(own, master), others, -INFINITY)]
         elif does(transition, "stop", [master]):
             continue
-        elif not does(transition, "promote", peers):
+        elif not does(transition, "promote", others):  # nor for one that has yet to be started
             why = f"{master.instance} stays promoted until another instance can take over"
             tries = [_scored(_unbound(cib, master), others, -INFINITY)]
         elif does(transition, "promote", behind):
@@ -62,16 +62,26 @@ def staying(
 
 
 def to_a_replica(
-    cib: Cib, transition: Transition, sets: Iterable[Sequence[Peer]], schedule: Callable[[Cib], Transition]
+    cib: Cib,
+    transition: Transition,
+    sets: Iterable[Sequence[Peer]],
+    schedule: Callable[[Cib], Transition],
+    companions: Callable[[str], Iterable[str]],
 ) -> tuple[Cib, Transition]:
     """What the scheduler is told, and its transition in which a replica that is in step takes over from a master that
     has failed. By the score that it has left behind that one would be started anew first, and writes wait for it.
 
-    sets: the instances of each that it promotes.
+    sets: the instances of each that it promotes. companions: the members of an instance's group.
     """
+
+    def is_replaceable(peer: Peer) -> bool:
+        is_restarted = does(transition, "stop", [peer]) and does(transition, "promote", [peer])
+        if not is_restarted or peer.attributes.get(f"{ALONE}{peer.instance}"):
+            return False
+        return any(history.awaits_stop(history.node_state(cib, peer.node), each) for each in companions(peer.instance))
+
     for peers in sets:
-        again = (peer for peer in peers if does(transition, "stop", [peer]) and does(transition, "promote", [peer]))
-        failed = [peer for peer in again if history.awaits_stop(history.node_state(cib, peer.node), peer.instance)]
+        failed = list(filter(is_replaceable, peers))
         heirs = [peer for peer in peers if peer.role == UNPROMOTED and _could_take_over(peer, transition)]
         if failed and heirs:
             told = _scored(cib, failed, -INFINITY)

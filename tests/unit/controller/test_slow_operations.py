@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
 from fixtures.day_world import SetDay, file_with
 
+from hamgr.cib import history
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
@@ -29,7 +31,8 @@ def vanish(day: SetDay, name: str) -> None:
 
 
 def serves(day: SetDay) -> bool:
-    day.rest()
+    for _ in range(3):  # witnesses have some seconds before a node is lost
+        day.rest()
     assert not day.violations
     return [node for _, node in day.masters()] == day.where("svc") != []
 
@@ -57,8 +60,10 @@ def test_a_set_recovers_while_a_replica_is_being_stopped_or_started(features: st
     day = day_with(features)
     day.order("standby", node=day.where("db:1")[0], on=True)
     day.hold(slow)
+    day.trace.clear()
     FAULTS[fault](day)
     assert serves(day), day.trace
+    assert day.trace[-1].startswith("start"), "the fault was not noticed"
     day.slow_ops.clear()
     assert serves(day)
     assert day.where("db:1")
@@ -157,6 +162,7 @@ def test_the_other_replica_takes_over_during_a_restart_in_turn() -> None:
     day.hold("stop db:1")
     day.lose(day.masters()[0][1])
     assert serves(day)
+    assert day.masters()[0][0] == "db:2"
 
 
 def test_a_refresh_tells_of_no_promotion() -> None:
@@ -212,3 +218,38 @@ def test_a_pod_that_is_evicted_while_it_starts_takes_its_disk_off_the_cordoned_n
     day.time += 5
     day.rest()
     assert day.where(name) not in ([], [node])
+
+
+def test_the_role_goes_back_to_a_preferred_node_once_its_instance_runs_again() -> None:
+    day = day_with("pair", "location: {resource: a, role: Promoted, node: n2, score: INFINITY}")
+    vanish(day, "db:0")
+    day.hold("start db:0")
+    assert serves(day)
+    day.slow_ops.clear()
+    assert serves(day)
+    assert day.masters() == [("db:0", "n2")]
+
+
+def test_a_replica_takes_over_from_a_master_whose_disk_has_failed() -> None:
+    day = day_with("three")
+    vanish(day, "disk:0")
+    day.hold("start disk:0")
+    assert serves(day)
+
+
+def test_none_is_tried_in_place_of_a_master_that_has_acknowledged_alone() -> None:
+    day = day_with("pair")
+    day.cluster_state.update("n2", partial(history.set_attributes, values={"alone-db:0": "yes"}))
+    vanish(day, "db:0")
+    assert serves(day)
+    assert day.masters()[0][0] == "db:0"
+
+
+def test_a_stop_that_is_only_optionally_ordered_after_a_replicas_holds_up_no_failover() -> None:
+    day = SetDay(file_with("three", "app", "order: {first: app, then: a, kind: Optional}"))
+    day.rest()
+    day.sick.add(("db:1", day.where("db:1")[0]))
+    day.hold("stop db:1")
+    day.order("target-role", resource="app", role="Stopped")
+    vanish(day, day.masters()[0][0])
+    assert serves(day)

@@ -115,6 +115,16 @@ def test_a_failure_below_the_database_draws_it_to_its_standby_and_one_above_does
     assert marked(world) == []
 
 
+@pytest.mark.parametrize(("member", "after"), [("disk", "old-0}"), ("db", "5s}")])
+def test_a_failure_that_is_ignored_draws_nothing(member: str, after: str) -> None:
+    world = at_rest(GROUP.replace(after, after + ", operations: {monitor: [{interval: 2s, on-fail: ignore}]}"))
+    other = next(name for name in NODES if name not in world.where("db"))
+    world.standby_of = lambda resource: other if resource == "db" else ""
+    world.fail(member, Ocf.ERR_GENERIC)
+    world.rest()
+    assert world.done == []
+
+
 @pytest.mark.parametrize(
     ("first", "then", "goes_back"),
     [(GONE, GONE, True), (CRASHED, GONE, True), (GONE, CRASHED, True), (CRASHED, CRASHED, False)],
