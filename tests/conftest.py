@@ -25,6 +25,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         return
     files = list(dict.fromkeys(item.path for item in items))
     waiting = [file for file in files if "integration" in file.parts]
+    # systemd's container keeps the mounts of tests beside it alive, and at the end it would run alone.
+    contained = [file for file in waiting if "systemd" in file.parts]
+    waiting = [file for file in waiting if file not in contained]
+    at = next((number for number, file in enumerate(waiting) if "cli" in file.parts), 0)
+    waiting[at:at] = contained
     computing = [file for file in files if file not in waiting]
     if waiting and computing:
         # The last ones are short, and fill the gaps at the end.

@@ -31,14 +31,14 @@ def serving_on(
     if all(action.id in left or action.id in soon for action in whole.actions):
         return walked
     pauses = _pauses(whole, is_sound)
-    optional = pauses.keys() & left - _needed(whole, walked, pauses)
+    optional = (pauses.keys() & left) - _needed(whole, walked, pauses)
     while True:
         coming = _brought_up(action for action in whole.actions if action.id in left or action.id in soon)
         early = [each for each in optional & left if pauses[each] not in coming]
         if not early:
             break
         left -= with_what_waits(walked.edges, early)
-    gone = {action.id for action in walked.actions} - left | _in_vain(whole, left)
+    gone = ({action.id for action in walked.actions} - left) | _in_vain(whole, left)
     return without(walked, gone) if gone else walked
 
 
