@@ -24,11 +24,11 @@ setup-tests:
 	@tools/setup etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
-# Tests mostly wait, so two cores carry four or five at a time.
+# Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
 # What fails while the machine is busy with other tests is tried once more with the machine for itself, and both are shown.
 test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests (under 20 minutes on two cores)
 	@rm -rf .pytest_cache/v/cache/lastfailed
-	$(SIDE_BY_SIDE) -n 5 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
+	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
 	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
 
 test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds

@@ -81,6 +81,7 @@ def test_a_node_is_emptied_and_what_that_means_is_told_before(live):
     assert len(live.fences()) == fences
 
 
+@pytest.mark.long
 def test_the_cluster_file_is_changed_rolled_back_and_never_by_surprise(live, tmp_path):
     before, first = live.identity(), told(live, "config", "history")[-1]["number"]
     changed = live.hamgr("set", "kv", "meta.migration-threshold=7")
@@ -146,6 +147,7 @@ def test_a_report_has_all_that_is_on_record_but_no_secret(live, tmp_path):
     assert json.loads(files["records.json"])["leader"]
 
 
+@pytest.mark.long
 def test_an_agents_action_by_hand_and_what_agents_do(live):
     """No second writer comes of it, and what was done by hand is on record."""
     host, fences = live.host(), len(live.fences())

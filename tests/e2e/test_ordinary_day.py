@@ -73,6 +73,7 @@ def test_every_node_in_standby_and_back(live):
     assert_well(live, fences)
 
 
+@pytest.mark.long
 def test_banned_everywhere_and_cleared(live):
     fences = len(live.fences())
     for node in NODES[:2]:

@@ -95,6 +95,7 @@ def test_a_container_runtime_that_hangs(live: LiveCluster) -> None:
     assert [event for event in live.events() if f"pod kv-{host} cannot be stopped: {why}" in event.text]
 
 
+@pytest.mark.long
 def test_an_api_server_that_is_away_for_longer_than_nodes_may_be_silent(live: LiveCluster) -> None:
     """The pods count as not ready for a while afterwards, and not one of them is touched."""
     identity, fences, token = live.identity(), len(live.fences()), live.store.get("leader").create_revision
