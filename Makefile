@@ -4,6 +4,8 @@ SHELL := /bin/bash
 export VENV ?= .venv
 BIN := $(VENV)/bin
 export PATH := $(PATH):/usr/sbin:/sbin
+# Many containers set it. Each worker of pytest would then rewrite all assertions anew, which takes it ten seconds.
+unexport PYTHONDONTWRITEBYTECODE
 
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 ALONE = $(BIN)/pytest --last-failed --last-failed-no-failures none $(PYTEST_ARGS)
