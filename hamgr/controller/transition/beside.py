@@ -71,17 +71,22 @@ def as_being_started(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
 
 
 def busy_with(
-    operations: Iterable[GraphAction], fenced: Collection[str], states: Iterable[NodeState], configured: Configured
+    operations: Iterable[GraphAction],
+    fenced: Collection[str],
+    states: Iterable[NodeState],
+    configured: Configured,
+    holding: Collection[GraphAction] = (),
 ) -> Busy:
     """What is under way.
 
     operations: that earlier transitions have begun. fenced: nodes as in `Busy.nodes`. states: what is on record.
+    holding: those of them for which all that belongs with them has to wait, though they are starts.
     """
     flying = tuple(operations)
     if not flying and not fenced:
         return Busy()
     adding = frozenset(action.entry for action in flying if action.task in _ADDS)
-    taking = {(action.entry, action.node) for action in flying if action.task not in _ADDS}
+    taking = {(action.entry, action.node) for action in flying if action.task not in _ADDS or action in holding}
     entries = [
         entry
         for state in states

@@ -7,10 +7,9 @@ Whether that replica may have what the others lack is for the agent to say. Pure
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
 from hamgr.cib.scores import INFINITY
@@ -19,9 +18,9 @@ from hamgr.controller.transition.disk_order import disks_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.controller.transition.promotions_first import waiting_for
 from hamgr.controller.transition.putting_off import ASIDES, without
-from hamgr.controller.transition.staying import does
+from hamgr.controller.transition.staying import does, scored
 from hamgr.controller.tree import Configured, tree, whole_of
-from hamgr.executor.sets import PROMOTED, Peer, promotion_score
+from hamgr.executor.sets import PROMOTED, Peer
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _OF_ROLES = ("promote", "promoted", "demote", "demoted")
@@ -51,18 +50,15 @@ def of_replicas(
 def as_not_promoted(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
     """The state in which the replicas that are being stopped by these operations have no promotion score. The
     scheduler takes them to run, and would have the set wait for their turn."""
-    for stop in (each for each in operations if each.task == "stop"):
-        state = history.node_state(cib, stop.node)
-        cib = history.with_node_state(cib, history.set_attributes(state, promotion_score(stop.resource, -INFINITY)))
-    return cib
+    return scored(cib, (_place(each) for each in operations if each.task == "stop"), -INFINITY)
 
 
 def holds_up_others(
-    transition: Transition, operation: GraphAction, configured: Configured, peers_of: Callable[[str], Iterable[Peer]]
+    transition: Transition, operation: GraphAction, configured: Configured, masters: Iterable[Peer]
 ) -> bool:
-    """Whether all of a set is to be stopped, and something else after this replica. Then the rest of the set serves
-    until that can be finished."""
-    if not all(does(transition, "stop", [peer]) for peer in peers_of(base_of(operation.resource)) if peer.node):
+    """Whether the master is to be stopped, and something else after this replica. Then the rest of the set serves
+    until that can be finished. masters: of its set, unless it has failed."""
+    if not does(transition, "stop", masters):
         return False
     clone = configured.clones[base_of(operation.resource)]
     stops = {action.id: action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")}
@@ -81,7 +77,8 @@ def past(transition: Transition, operation: GraphAction, configured: Configured)
     if operation.task == "stop":
         waiting = own | _in_its_place(transition, operation, configured)
     else:
-        waiting = {key for key in own if of_set[key].resource == operation.resource}
+        # Also its disk's promotion: alone it would be undone, and ordered again.
+        waiting = {key for key in own if of_set[key].resource == operation.resource or of_set[key].task == "promote"}
     of_one_instance = (edge for edge in transition.edges if number.get(edge[0]) == number.get(edge[1]) is not None)
     aside = with_what_waits(of_one_instance, waiting)
     # Nobody is told of a stop or a start that is only this one's.

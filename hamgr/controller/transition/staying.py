@@ -91,14 +91,9 @@ def to_a_replica(
 
 
 def no_second_master(
-    cib: Cib,
-    transition: Transition,
-    sets: Iterable[Sequence[Peer]],
-    schedule: Callable[[Cib], Transition],
-    in_maintenance: Callable[[str], bool],
+    cib: Cib, transition: Transition, sets: Iterable[Sequence[Peer]], schedule: Callable[[Cib], Transition]
 ) -> tuple[Transition, tuple[str, ...]]:
-    """The transition without promotions beside a master that is left alone, and why: it has failed (on-fail: block),
-    or its node is in maintenance.
+    """The transition without promotions beside a master that has failed and is left alone (on-fail: block), and why.
 
     The scheduler does not count one whose group has to leave its node. sets: the instances of each that it promotes.
     """
@@ -108,11 +103,9 @@ def no_second_master(
         for peer in (one for one in masters if one.score > 0):  # the disk below it has none
             if does(transition, "demote", [peer]) or does(transition, "stop", [peer]):
                 continue
-            has_failed = history.awaits_stop(history.node_state(cib, peer.node), peer.instance)
-            if has_failed or in_maintenance(peer.node):
+            if history.awaits_stop(history.node_state(cib, peer.node), peer.instance):
                 cib = _scored(cib, (other for other in peers if other.role == UNPROMOTED), -INFINITY)
                 transition = schedule(cib)
-            if has_failed:
                 told.append(f"{peer.instance} has failed and stays promoted: no other is, until it is cleaned up")
     return transition, tuple(told)
 
@@ -128,12 +121,16 @@ def does(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
     return any(action.task == task and action.resource in names for action in transition.actions)
 
 
+def scored(cib: Cib, places: Iterable[tuple[str, str]], score: int) -> Cib:
+    """With that promotion score for these instances, each with its node."""
+    for instance, node in places:
+        state = history.set_attributes(history.node_state(cib, node), promotion_score(instance, score))
+        cib = history.with_node_state(cib, state)
+    return cib
+
+
 def _scored(cib: Cib, peers: Iterable[Peer], score: int) -> Cib:
-    """With that promotion score for these instances. By instance, not by node: two may be on the same."""
-    states = {state.name: state for state in cib.node_states}
-    for peer in peers:
-        states[peer.node] = history.set_attributes(states[peer.node], promotion_score(peer.instance, score))
-    return replace(cib, node_states=tuple(states.values()))
+    return scored(cib, ((peer.instance, peer.node) for peer in peers), score)
 
 
 def _unbound(cib: Cib, master: Peer) -> Cib:

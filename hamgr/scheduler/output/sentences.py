@@ -162,7 +162,8 @@ def _preference(step: Reason) -> str:
 
 def _company(step: Reason) -> str:
     primary, where, wanted = step.data["primary"], step.data["where"], int(step.data["wanted"])
-    primary = f"the promoted instance of {primary}" if "role" in step.data else primary
+    if role := step.data.get("role"):
+        primary = f"{'the promoted' if role == 'Promoted' else 'an unpromoted'} instance of {primary}"
     if wanted >= INFINITY:
         return f"it has to be where {primary} is, which is {f'on {where}' if where else 'nowhere'}"
     if wanted <= -INFINITY:

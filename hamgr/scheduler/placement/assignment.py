@@ -9,7 +9,7 @@ from __future__ import annotations
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import remote_connections
 from hamgr.scheduler.placement import colocation_scores
-from hamgr.scheduler.state.constants import OPTIONAL, PROMOTED, RUNNABLE, STOPPED
+from hamgr.scheduler.state.constants import OPTIONAL, PROMOTED, ROLE_NAMES, RUNNABLE, STOPPED, UNPROMOTED
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet
 
@@ -140,11 +140,12 @@ def _apply_this_with(work: WorkingSet, rsc: Resource, constraint: Colocation) ->
     if archive is not None and not any_available(rsc.allowed):
         rsc.allowed = archive
     if work.explain:
-        primary, promoted = constraint.primary, constraint.primary_role == PROMOTED
-        meant = (leaf for leaf in primary.leaves() if not promoted or leaf.next_role == PROMOTED)
+        primary, role = constraint.primary, constraint.primary_role
+        by_role = role in (PROMOTED, UNPROMOTED)
+        meant = (leaf for leaf in primary.leaves() if not by_role or leaf.next_role == role)
         nodes = dict.fromkeys(leaf.assigned_to.name for leaf in meant if leaf.assigned_to is not None)
         data: dict[str, str | int] = {"constraint": constraint.id, "primary": primary.id, "wanted": constraint.score}
-        data |= {"role": "Promoted"} if promoted else {}
+        data |= {"role": ROLE_NAMES[role]} if by_role else {}
         work.scores_changed("with-primary", rsc, before, where=" and ".join(nodes), **data)
 
 

@@ -6,6 +6,8 @@ Implements "Promotable clones" and "Promotion scores" of Pacemaker Explained.
 from __future__ import annotations
 
 from hamgr.cib import scores
+from hamgr.cib.booleans import is_true
+from hamgr.cib.instances import NO_SHUFFLE
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import notifications, orderings, resource_actions
 from hamgr.scheduler.placement import colocation_scores
@@ -102,8 +104,12 @@ def choose(work: WorkingSet, clone: Resource) -> None:
         _prioritize(work, clone, child)
     _sort(work, clone)
     counts: dict[Node, int] = {}
-    promoted = 0
+    kept = [child for child in clone.children if _keeps_role(clone, child)]
+    promoted = len(kept)
     for child in clone.children:
+        if child in kept:
+            _set_promoted(child)
+            continue
         node = None
         if child.placing.sort_index >= 0 and (promoted < data.promoted_max or not clone.managed):
             node = _promotable_on(child, counts, data.promoted_node_max)
@@ -117,9 +123,30 @@ def choose(work: WorkingSet, clone: Resource) -> None:
         counts[node] = counts.get(node, 0) + 1
         promoted += 1
         work.because("promoted", child, node, score=child.placing.sort_index)
-        for part in child.with_descendants():
-            if part.next_role == UNKNOWN:
-                part.next_role = PROMOTED
+        _set_promoted(child)
+
+
+def _keeps_role(clone: Resource, child: Resource) -> bool:
+    """Whether an instance of a replicated set is promoted and left alone, if only in part.
+
+    Pacemaker goes by its group, which is managed: it promotes another one beside it, and has this one monitored as
+    unpromoted.
+    """
+    return is_true(clone.meta.get(NO_SHUFFLE)) and any(
+        not leaf.managed and not leaf.blocked and leaf.role == PROMOTED and _is_wanted(leaf) for leaf in child.leaves()
+    )
+
+
+def _is_wanted(leaf: Resource) -> bool:
+    """Whether its agent has given it a promotion score: the disk below a database has none."""
+    nodes = (node for node in leaf.running_on if node.online and not node.unclean)
+    return any(scores.parse(node.attributes.get(f"master-{leaf.id}", "0")) > 0 for node in nodes)
+
+
+def _set_promoted(instance: Resource) -> None:
+    for part in instance.with_descendants():
+        if part.next_role == UNKNOWN:
+            part.next_role = PROMOTED
 
 
 def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:

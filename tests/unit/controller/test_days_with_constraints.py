@@ -205,7 +205,9 @@ def test_a_master_serves_whenever_one_may(seed: int) -> None:
     def check() -> None:
         nonlocal since, before
         if day.slow_ops:
-            list(itertools.islice(day.steps(), 100))
+            number = day.cluster_state.transitions
+            list(itertools.islice(day.steps(), 100))  # no rest: a monitor repeats a failure until the stop has begun
+            assert day.cluster_state.transitions < number + 25, day.trace
             day.trace.append("(the slow ones end)")
             day.slow_ops.clear()
         day.rest()

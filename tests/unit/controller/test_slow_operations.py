@@ -146,13 +146,38 @@ def test_what_the_set_is_ordered_after_is_not_stopped_before_its_replica_is() ->
     assert not day.truth
 
 
-@pytest.mark.parametrize(("order", "slow"), [("move", "stop db:1"), ("move", "start db:1"), ("restart", "stop db:1")])
+@pytest.mark.parametrize("slow", ["stop db:1", "start db:1"])
+@pytest.mark.parametrize("order", ["move", "restart"])
 def test_the_master_serves_while_what_the_set_is_ordered_after_cannot_be_stopped(order: str, slow: str) -> None:
     day = SetDay(file_with("pair", "app", "order: {first: app, then: a}"))
     day.rest()
     day.sick.add(("db:1", "n3"))
     day.hold(slow)
     day.order(order, resource="app", **{"node": "n2"} if order == "move" else {})
+    assert serves(day), day.trace
+
+
+def test_it_does_so_beside_an_instance_that_is_left_alone() -> None:
+    day = SetDay(file_with("three", "app", "order: {first: app, then: a}"))
+    day.rest()
+    day.order("maintenance", node=day.where("db:2")[0], on=True)
+    day.sick.add(("db:1", day.where("db:1")[0]))
+    day.hold("stop db:1")
+    day.order("restart", resource="app")
+    assert serves(day), day.trace
+
+
+def test_the_disk_of_a_replica_that_is_being_started_is_not_promoted_again_and_again() -> None:
+    """What goes with the set gives an instance without a score of its own the rank for a promotion."""
+    places = (
+        "location: {resource: app, node: n1, score: 50}",
+        "location: {resource: a, role: Promoted, node: n2, score: 50}",
+    )
+    day = SetDay(file_with("pair", "app", "colocation: {resource: app, with: a}", *places))
+    day.rest()
+    day.sick.add(("db:1", day.where("db:1")[0]))
+    day.hold("start db:1")
+    day.lose(day.masters()[0][1])
     assert serves(day), day.trace
 
 
@@ -245,8 +270,9 @@ def test_none_is_tried_in_place_of_a_master_that_has_acknowledged_alone() -> Non
     assert day.masters()[0][0] == "db:0"
 
 
-def test_a_stop_that_is_only_optionally_ordered_after_a_replicas_holds_up_no_failover() -> None:
-    day = SetDay(file_with("three", "app", "order: {first: app, then: a, kind: Optional}"))
+@pytest.mark.parametrize("base", ["pair", "three"])
+def test_a_stop_that_is_only_optionally_ordered_after_a_replicas_holds_up_no_failover(base: str) -> None:
+    day = SetDay(file_with(base, "app", "order: {first: app, then: a, kind: Optional}"))
     day.rest()
     day.sick.add(("db:1", day.where("db:1")[0]))
     day.hold("stop db:1")

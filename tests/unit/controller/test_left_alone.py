@@ -1,0 +1,63 @@
+"""An instance of a set that is unmanaged, or whose node is in maintenance, keeps its role in all that hamgr does."""
+
+from __future__ import annotations
+
+import pytest
+from fixtures.day_world import SetDay, file_with
+
+from hamgr.cib import history
+from hamgr.cli.render.why import render
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.output.explain import accounts
+
+
+def day_with(*features: str) -> SetDay:
+    day = SetDay(file_with(*features))
+    day.rest()
+    day.trace.clear()
+    return day
+
+
+def why(day: SetDay, name: str) -> str:
+    return render(accounts(run(day.cluster.cib(), int(day.time), explain=True), name))
+
+
+@pytest.mark.parametrize("base", ["pair", "three"])
+def test_an_unmanaged_master_does_not_fail_when_its_node_is_in_standby(base: str) -> None:
+    day = day_with(base)
+    ((name, node),) = day.masters()
+    day.order("managed", resource="db", on=False)
+    for on in (True, False):
+        day.order("standby", node=node, on=on)
+        day.rest()
+    assert history.fail_counts(day.cluster_state.state(node)) == {}
+    day.order("managed", resource="db", on=True)
+    day.rest()
+    assert f"stop {name}@{node}" not in day.trace
+    assert (day.masters(), day.violations) == ([(name, node)], [])
+
+
+def test_why_names_the_master_whose_node_is_in_maintenance() -> None:
+    day = day_with("pair", "app", "colocation: {resource: app, with: a, with-role: Promoted, score: -INFINITY}")
+    ((_, node),), before = day.masters(), day.where("app")
+    day.order("maintenance", node=node, on=True)
+    day.rest()
+    assert f"the promoted instance of a is, which is on {node}" in why(day, "svc")
+    assert day.where("app") == before
+
+
+def test_why_names_only_the_instances_of_the_role_that_is_asked_for() -> None:
+    day = day_with("pair", "app", "colocation: {resource: app, with: a, with-role: Unpromoted}")
+    assert f"an unpromoted instance of a is, which is on {day.where('db:1')[0]} (" in why(day, "app")
+
+
+def test_what_shuns_the_master_moves_no_replica() -> None:
+    day = day_with(
+        *("three", "app", "order: {first: a, then: app, first-action: promote, then-action: start}"),
+        "colocation: {resource: app, with: a, with-role: Promoted, score: -INFINITY}",
+        *("location: {resource: a, node: n1, score: 200}", "stickiness INFINITY"),
+    )
+    before = day.where("db:1")
+    day.change("max: 3", "max: 2")
+    day.rest()
+    assert day.where("db:1") == before
