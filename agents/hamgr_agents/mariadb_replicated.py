@@ -813,7 +813,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
                 return self.login(ctx, pod)
             except (KubeError, KeyError, ValueError) as error:
                 raise Away(f"{name} cannot be asked: {said(error)}") from error
-        raise NoPod(f"{name} has no pod with an address")
+        raise NoPod(f"{name} is being stopped or started, or its pod is gone")
 
     def _disk(self, ctx: ActionContext, number: int) -> str:
         """Which disk an instance has, whatever claim or PersistentVolume stands for it; empty: it runs nowhere, or that

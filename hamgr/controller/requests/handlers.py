@@ -385,8 +385,7 @@ class RequestHandlers:
         self._resource(order.resource)
         self._node(order.node)
         if not (order.role or order.anyway) and sets.is_replicated(self._parts, order.resource):
-            sets.refuse_while_untended(self._parts, order.node, order.resource)
-            sets.refuse_while_heirs_start(self._parts, order.node, order.resource)
+            sets.refuse_if_writes_would_wait(self._parts, order.node, order.resource)
         return self._orders.ban(order, by)
 
     def _clear(self, order: api.Clear, by: str) -> api.Cleared:
@@ -402,8 +401,7 @@ class RequestHandlers:
         value = "on" if order.on else taken_back(self._sets_of(node), "standby", "off")
         wanted = self._cluster_state.overrides.node_attribute(node, "standby", value)
         if order.on and not order.anyway:
-            sets.refuse_while_untended(self._parts, node)
-            sets.refuse_while_heirs_start(self._parts, node)
+            sets.refuse_if_writes_would_wait(self._parts, node)
             self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` stops it all the same")
         self._override(order, by, wanted)
         return api.Done()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -196,35 +196,36 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     return api.Done()
 
 
-def refuse_while_untended(parts: Parts, node: str, resource: str = "") -> None:
-    """Raises Refusal where an instance would be stopped on the node while the agent cannot look after its master: in a
-    master's place nobody might be promoted, and for a replica writes might wait.
+def refuse_if_writes_would_wait(parts: Parts, node: str, resource: str = "") -> None:
+    """Raises Refusal where they would if the instance on that node were stopped now.
 
     resource: a replicated set; empty: any.
     """
+    starting = {action.resource for action in parts.transitions.unfinished if action.task == "start"}
     for primitive in [_with_roles(parts, resource)[1]] if resource else parts.cluster.configured.unique:
         peers = parts.peers.of(primitive)
-        if (master := _untended(peers)) is not None and any(peer.node == node for peer in peers):
-            risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
-            raise _refusal(master, risk, "mend that first; `--anyway` stops it all the same")
+        _refuse_while_untended(peers, node)
+        _refuse_while_heirs_start(peers, node, starting)
 
 
-def refuse_while_heirs_start(parts: Parts, node: str, resource: str = "") -> None:
-    """Raises Refusal where a master would be stopped on the node just before a replica could take over from it.
+def _refuse_while_untended(peers: Sequence[Peer], node: str) -> None:
+    """While the agent cannot look after the master, nobody might be promoted in its place, and it might go on waiting
+    for a replica."""
+    if (master := _untended(peers)) is not None and any(peer.node == node for peer in peers):
+        risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
+        raise _refusal(master, risk, "mend that first; `--anyway` stops it all the same")
 
-    resource: a replicated set; empty: any.
-    """
-    changing = {action.resource for action in parts.transitions.unfinished if action.task == "start"}
-    for primitive in [_with_roles(parts, resource)[1]] if resource else parts.cluster.configured.unique:
-        peers = parts.peers.of(primitive)
-        master = next((peer for peer in peers if peer.role == PROMOTED and peer.node == node and peer.score > 0), None)
-        others = [peer for peer in peers if peer is not master]
-        coming = [peer.instance for peer in others if peer.instance in changing]
-        able = (peer for peer in others if peer.instance not in changing and is_in_step(peer.instance, peer.attributes))
-        if master is not None and not master.lost and coming and not any(able):
-            text = f"writes would wait until {master.instance} is started elsewhere: {coming[0]} is being started, and"
-            advice = "try again when it follows; `--anyway` stops the master all the same"
-            raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
+
+def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collection[str]) -> None:
+    """The master would be stopped just before a replica could take over from it."""
+    master = next((peer for peer in peers if peer.role == PROMOTED and peer.node == node and peer.score > 0), None)
+    others = [peer for peer in peers if peer is not master]
+    coming = [peer.instance for peer in others if peer.instance in starting]
+    able = (peer for peer in others if peer.instance not in starting and is_in_step(peer.instance, peer.attributes))
+    if master is not None and not master.lost and coming and not any(able):
+        text = f"writes would wait until {master.instance} is started elsewhere: {coming[0]} is being started, and"
+        advice = "try again when it follows; `--anyway` stops the master all the same"
+        raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
 
 def _untended(peers: Sequence[Peer]) -> Peer | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -29,6 +29,7 @@ from hamgr.controller.placement.node_constraints import is_ours
 from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
 from hamgr.controller.state.homes import Homes
+from hamgr.controller.transition.beside import as_being_started
 from hamgr.controller.transition.disk_order import MAKE_PODS
 from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import rc_text, status_text
@@ -40,6 +41,10 @@ from hamgr.kube.pods import has_ended, is_parked, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.scheduler.transition import GraphAction
+
+_DOING = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting"}  # crm_mon's words
+_DOING |= {"migrate_to": "Migrating", "migrate_from": "Migrating"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,13 +52,14 @@ class Draft:
     """What the leader knew at one moment. Nothing of it changes, or else it may be read from any thread.
 
     begun: the document with all that is quickly said; of its nodes what the scheduler does not know. cib: None: nothing
-    is configured. now: seconds since the epoch. pending: by resource, what is being done to it, in crm_mon's words.
+    is configured. now: seconds since the epoch. in_flight: the actions that have begun, those of the newest transition
+    first.
     """
 
     begun: StatusDoc
     cib: Cib | None
     now: int
-    pending: Mapping[str, str]
+    in_flight: Sequence[GraphAction]
     bars: Bars
     homes: Homes
     cache: Cache | None
@@ -65,13 +71,14 @@ class Draft:
         cib, begun = self.cib, self.begun
         if cib is None:
             return begun
-        work = present(cib, self.now)
+        work = present(as_being_started(cib, self.in_flight), self.now)
+        pending = {action.resource: _DOING[action.task] for action in reversed(self.in_flight) if action.task in _DOING}
         seen = {node.name: node for node in begun.nodes}
         leaves = [leaf for rsc in work.resources for leaf in rsc.leaves()]
         return replace(
             begun,
             nodes=tuple(_node(node, seen.get(node.name) or NodeStatus(node.name)) for node in work.nodes),
-            resources=tuple(self._resource(rsc) for rsc in work.resources if not _hidden_orphan(rsc)),
+            resources=tuple(self._resource(rsc, pending) for rsc in work.resources if not _hidden_orphan(rsc)),
             instances=len(leaves),
             disabled=sum(_disabled(leaf) for leaf in leaves),
             blocked=sum(leaf.blocked for leaf in leaves),
@@ -86,7 +93,7 @@ class Draft:
             findings=(*_degraded(cib), *self._without_pod(leaves), *begun.findings, *self.disks.findings(cib)),
         )
 
-    def _resource(self, rsc: Resource) -> ResourceStatus:
+    def _resource(self, rsc: Resource, pending: Mapping[str, str]) -> ResourceStatus:
         kinds = {Variant.GROUP: "group", Variant.CLONE: "clone", Variant.BUNDLE: "bundle"}
         warm, parking = self._parked(rsc)
         return ResourceStatus(
@@ -95,7 +102,7 @@ class Draft:
             agent=_agent(rsc),
             role=ROLE_NAMES[_role(rsc)],
             nodes=tuple(node.name for node in rsc.running_on),
-            pending=self.pending.get(rsc.id, ""),
+            pending=pending.get(rsc.id, ""),
             failed=rsc.failed,
             blocked=rsc.blocked,
             managed=rsc.managed,
@@ -107,7 +114,7 @@ class Draft:
             note=_note(rsc, warm, parking),
             warm=warm,
             parking=parking,
-            children=tuple(self._resource(child) for child in rsc.children),
+            children=tuple(self._resource(child, pending) for child in rsc.children),
         )
 
     def _without_pod(self, leaves: Iterable[Resource]) -> Iterator[Finding]:

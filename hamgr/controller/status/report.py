@@ -48,8 +48,6 @@ _MAX_BYTES = 1_000_000  # etcd takes 1.5 MB in one request
 _BLINK_S = 1.0  # for which a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
-_DOING = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting"}
-_DOING |= {"migrate_to": "Migrating", "migrate_from": "Migrating"}
 _DOUBTS = ("etcd-stale", "api-stale", "disk-doomed")  # what holds back an order, too
 _NOT_HEARD_OF = "nothing was heard of it since: bring it back when it suits you"
 
@@ -181,7 +179,7 @@ class Reporter:
             begun=self._quickly_said(),
             cib=cib,
             now=int(self._now()),
-            pending=self._pending(),
+            in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
             bars=self._cluster_state.bars,
             homes=self._cluster_state.homes,
             cache=self._cache,
@@ -295,23 +293,19 @@ class Reporter:
         lives = self._node_monitor.shows_life(node)
         return at, level, self._fences.why_away(node) if lives else _NOT_HEARD_OF
 
-    def _pending(self) -> dict[str, str]:
-        """What is being done to each resource right now, in crm_mon's words."""
-        flying = [run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)]
-        return {action.resource: _DOING[action.task] for action in reversed(flying) if action.task in _DOING}
-
     def _transition(self) -> TransitionStatus | None:
         run = next(iter(self._transitions.all), None)
         if run is None:
             return None
         flying = [run.actions[i] for i in sorted(run.graph.in_flight)]
+        given_up = frozenset[int]() if run is self._transitions.run else run.graph.waiting  # it was left
         return TransitionStatus(
             number=run.number,
-            total=len(run.actions),
+            total=len(run.actions) - len(given_up),
             done=run.graph.confirmed,
             running=tuple(f"{action.key} {action.node}".strip() for action in flying),
             reason=run.why,
-            actions=progress(run),
+            actions=tuple(each for each in progress(run) if each.id not in given_up),
         )
 
     def _noticed(self) -> Iterator[Finding]:

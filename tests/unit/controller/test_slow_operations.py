@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from fixtures.day_world import SetDay, file_with
+from fixtures.leader_world import published_by, reporter_of
 
 from hamgr.cib import history
 from hamgr.controller.requests.refusal import Refusal
@@ -279,3 +281,25 @@ def test_a_stop_that_is_only_optionally_ordered_after_a_replicas_holds_up_no_fai
     day.order("target-role", resource="app", role="Stopped")
     vanish(day, day.masters()[0][0])
     assert serves(day)
+
+
+@pytest.mark.parametrize(("features", "name"), [("pair", "db:0"), ("group", "db")])
+def test_what_is_restarted_after_its_failure_is_told_to_be_starting(features: str, name: str) -> None:
+    day = day_with(features)
+    day.sick.add(day.masters()[0])
+    day.hold(f"start {name}")
+    status = published_by(reporter_of(day, SimpleNamespace(token=None, node="n1")))
+    (told,) = (leaf for leaf in status.leaves() if leaf.id == name)
+    assert (told.pending, told.failed) == ("Starting", False)
+    assert [(each.resource, each.task) for each in status.failed] == [(name, "monitor")]
+
+
+def test_of_a_transition_that_was_left_nothing_is_told_to_be_waiting() -> None:
+    day = day_with("group")
+    day.order("standby", node=day.masters()[0][1], on=True)
+    day.hold("stop db")
+    day.leave("event")
+    day.rest()
+    told = published_by(reporter_of(day, SimpleNamespace(token=None, node="n1"))).transition
+    assert told is not None
+    assert (told.total - told.done, {each.state for each in told.actions}) == (1, {"done", "running"})
