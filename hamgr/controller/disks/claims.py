@@ -11,8 +11,8 @@ from hamgr.clusterfile.agents import Agents, name_of
 from hamgr.controller.disks.pod_specs import claims_written
 from hamgr.controller.disks.workloads import Source
 from hamgr.controller.fencing.targets import claims
-from hamgr.controller.transition.beside import bound_together
 from hamgr.controller.transition.disk_order import disks_of, holds_disk
+from hamgr.controller.transition.ties import bound_to
 from hamgr.controller.tree import Configured, primitives, values_of
 from hamgr.kube.objects import Obj, pod_name
 
@@ -37,9 +37,10 @@ def disks_after_their_pods(cib: Cib, agents: Agents) -> Iterator[str]:
 
 def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
     """Disks that nothing binds to the pod that uses them."""
-    ties = [bound_together(cib, (kind,)) for kind in (Colocation, Order)]
+    configured = Configured.of(cib)
     for disk, pod in _disks_and_pods(cib, agents):
-        if not all(any({disk, pod} <= names for names in bound) for bound in ties):
+        is_grouped = pod in configured.companions(disk)
+        if not (is_grouped or all(pod in bound_to(cib, [disk], (kind,)) for kind in (Colocation, Order))):
             yield (
                 f"{pod} uses the claim of {disk}, and cannot move unless that is on its node and started first: have "
                 "both in a group, or give them a colocation and an order"

@@ -444,6 +444,8 @@ class RequestHandlers:
         """Off: is-managed is false whatever the cluster file says. On: as the file says."""
         value = None if order.on else "false"
         resource = self._resource(order.resource)
+        if not order.on:
+            sets.refuse_to_unmanage_follower(self._parts, resource)
         self._override(order, by, self._cluster_state.overrides.resource_meta(resource, "is-managed", value))
         return api.Done()
 

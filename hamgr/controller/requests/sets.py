@@ -180,6 +180,17 @@ def is_replicated(parts: Parts, resource: str) -> bool:
     return parts.cluster.configured.unique.get(primitive, False)
 
 
+def refuse_to_unmanage_follower(parts: Parts, resource: str) -> None:
+    """Raises Refusal of a member of a replicated set that has no roles, such as the disk. Unmanaged, it would keep its
+    instance from being promoted, and not from being demoted."""
+    primitive = parts.cluster.configured.primitives.get(f"{resource}:0")
+    if primitive is None or not is_replicated(parts, resource) or has_action(parts.agents, primitive.agent, "promote"):
+        return
+    clone, _ = _with_roles(parts, resource)
+    text = f"no instance of {clone} could be promoted while {resource} alone is unmanaged. Nothing was changed"
+    raise Refusal(f"{text}: `hamgr unmanage {clone}` leaves all of the set alone", Exit.USAGE)
+
+
 def restart(parts: Parts, resource: str, by: str) -> api.Done:
     """Have the instances of a replicated set started anew one after the other, as after a changed definition, which is
     what each of them looks like until then. Raises Refusal."""

@@ -15,6 +15,7 @@ from hamgr.controller.transition.beside import as_being_started, beside, bound_t
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
     holds_up_others,
+    left_running,
     monitored_meanwhile,
     of_replicas,
     past,
@@ -59,10 +60,10 @@ class Timing:
         whole: as `ordered` has it, since what is put off has to keep others waiting. fenced: as `Busy.nodes`.
         """
         configured = self._cluster.configured
-        holding = [each for each in self._of_replicas() if self._holds_up_others(whole, each)]
-        passed = [each for each in self._of_replicas() if each not in holding]
-        transition = monitored_meanwhile(whole, configured)
+        transition, passed = monitored_meanwhile(whole, configured), self._of_replicas()
         for operation in passed:
+            if self._holds_up_others(whole, operation):
+                transition = left_running(transition, operation, configured, self._is_sound)
             transition = past(transition, operation, configured)
         walked, soon = probes_first(transition, self._in_doubt(transition)), set[int]()
         if walked is not transition:
@@ -72,7 +73,7 @@ class Timing:
             soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}
             then = "the promotion comes before what else is to be done" if soon else ""
         awaited = (each for each in self._transitions.left_operations if each not in passed)
-        busy = busy_with(awaited, fenced, self._states(), configured, holding)
+        busy = busy_with(awaited, fenced, self._states(), configured)
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
 
@@ -87,8 +88,9 @@ class Timing:
         return of_replicas(self._transitions.left_operations, self._stops_of_replicas, self._cluster.configured)
 
     def _holds_up_others(self, transition: Transition, operation: GraphAction) -> bool:
-        masters = filter(self._is_sound_master, self._parts.peers.of(base_of(operation.resource)))
-        return holds_up_others(transition, operation, self._cluster.configured, masters)
+        peers = self._parts.peers.of(base_of(operation.resource))
+        serves = any(map(self._is_sound_master, peers))
+        return serves and holds_up_others(transition, operation, self._cluster.configured, peers)
 
     def _is_sound_master(self, peer: Peer) -> bool:
         if peer.role != PROMOTED or peer.lost:

@@ -7,17 +7,18 @@ has to do with what is under way. When that ends, the scheduler is asked again. 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Colocation, NodeState, Order, Primitive
+from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.controller.transition.putting_off import without
-from hamgr.controller.tree import Configured, tree
+from hamgr.controller.transition.ties import bound_to, in_line_with
+from hamgr.controller.tree import Configured
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _ADDS = ("start", "monitor")  # tasks that take nothing away from others
@@ -29,8 +30,8 @@ class Busy:
 
     instances: being started or probed, as they are on record. Of those the scheduler knows what will be, so that only
     they themselves, and what waits for them, have to be left alone. resources: primitives, by their configured ids,
-    that belong with something that is being stopped, promoted, demoted, moved or fenced. disks: that such instances
-    use. nodes: being fenced though the scheduler would not have them fenced.
+    that need something that is being stopped, promoted, demoted, moved or fenced, or are needed by it. disks: that such
+    instances use. nodes: being fenced though the scheduler would not have them fenced.
     """
 
     instances: frozenset[str] = frozenset()
@@ -71,22 +72,17 @@ def as_being_started(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
 
 
 def busy_with(
-    operations: Iterable[GraphAction],
-    fenced: Collection[str],
-    states: Iterable[NodeState],
-    configured: Configured,
-    holding: Collection[GraphAction] = (),
+    operations: Iterable[GraphAction], fenced: Collection[str], states: Iterable[NodeState], configured: Configured
 ) -> Busy:
     """What is under way.
 
     operations: that earlier transitions have begun. fenced: nodes as in `Busy.nodes`. states: what is on record.
-    holding: those of them for which all that belongs with them has to wait, though they are starts.
     """
     flying = tuple(operations)
     if not flying and not fenced:
         return Busy()
     adding = frozenset(action.entry for action in flying if action.task in _ADDS)
-    taking = {(action.entry, action.node) for action in flying if action.task not in _ADDS or action in holding}
+    taking = {(action.entry, action.node) for action in flying if action.task not in _ADDS}
     entries = [
         entry
         for state in states
@@ -96,9 +92,9 @@ def busy_with(
     started = [entry.started for entry in entries if entry.started is not None]
     concerned = {base_of(entry.id) for entry in entries} | {base_of(name) for name, _ in taking}
     concerned |= {base_of(each.group) for each in started if each.group}
-    together = [bound for bound in bound_together(configured.cib) if bound & concerned] if concerned else []
+    concerned |= in_line_with(configured.cib, concerned) if concerned else set()
     disks = frozenset(disk for each in started for disk in uses_of(each.params))
-    return Busy(adding, frozenset(concerned).union(*together), disks, frozenset(fenced))
+    return Busy(adding, frozenset(concerned), disks, frozenset(fenced))
 
 
 def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks: Collection[str] = ()) -> set[str]:
@@ -108,34 +104,10 @@ def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks
     unprobed = {base_of(entry.id) for entry in entries if history.is_unprobed(entry)}
     active = {entry.id for entry in entries if history.is_active(entry)} if disks else set()
     unprobed |= {base_of(disk) for disk in disks if disk not in active and active & set(configured.companions(disk))}
-    return set().union(*(bound for bound in bound_together(configured.cib) if bound & unprobed)) if unprobed else set()
+    return bound_to(configured.cib, unprobed) if unprobed else set()
 
 
 def beside(transition: Transition, busy: Busy) -> Transition:
     """The transition without what has to wait for something that is under way; the same object where nothing has to."""
     concerned = {action.id for action in transition.actions if busy.concerns(action)}
     return without(transition, with_what_waits(transition.edges, concerned)) if concerned else transition
-
-
-def bound_together(cib: Cib, by: tuple[type, ...] = (Colocation, Order)) -> list[set[str]]:
-    """The resources that groups, clones and these kinds of constraints bind together, by their configured ids."""
-    found: list[set[str]] = []
-    for tie in _ties(cib, by):
-        joined = [bound for bound in found if bound & tie]
-        found = [bound for bound in found if not bound & tie] + [tie.union(*joined)]
-    return found
-
-
-def _ties(cib: Cib, by: tuple[type, ...]) -> Iterator[set[str]]:
-    for top in cib.resources:
-        parts = list(tree(top))
-        templates = {part.template for part in parts if isinstance(part, Primitive)}
-        yield ({part.id for part in parts} | templates) - {""}
-    yield from ({tag, *members} for tag, members in cib.tags.items())
-    for constraint in (each for each in cib.constraints if isinstance(each, by)):
-        members = {member for one in getattr(constraint, "sets", ()) for member in one.members}
-        match constraint:
-            case Colocation():
-                yield (members | {constraint.rsc, constraint.with_rsc}) - {""}
-            case Order():
-                yield (members | {constraint.first, constraint.then}) - {""}

@@ -7,18 +7,18 @@ Whether that replica may have what the others lack is for the agent to say. Pure
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.transition.beside import bound_together
 from hamgr.controller.transition.disk_order import disks_of
-from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.graph import with_what_precedes, with_what_waits
 from hamgr.controller.transition.promotions_first import waiting_for
 from hamgr.controller.transition.putting_off import ASIDES, without
 from hamgr.controller.transition.staying import does, scored
+from hamgr.controller.transition.ties import in_line_with
 from hamgr.controller.tree import Configured, tree, whole_of
 from hamgr.executor.sets import PROMOTED, Peer
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -54,16 +54,31 @@ def as_not_promoted(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
 
 
 def holds_up_others(
-    transition: Transition, operation: GraphAction, configured: Configured, masters: Iterable[Peer]
+    transition: Transition, operation: GraphAction, configured: Configured, peers: Iterable[Peer]
 ) -> bool:
-    """Whether the master is to be stopped, and something else after this replica. Then the rest of the set serves
-    until that can be finished. masters: of its set, unless it has failed."""
-    if not does(transition, "stop", masters):
+    """Whether a set is to be stopped without handing its role over, and something else after this replica.
+
+    peers: the instances of its set."""
+    staying = [peer for peer in peers if not does(transition, "stop", [peer])]
+    if any(peer.role == PROMOTED for peer in staying) or does(transition, "promote", staying):
         return False
-    clone = configured.clones[base_of(operation.resource)]
+    clone, members = configured.clones[base_of(operation.resource)], configured.companions(operation.resource)
     stops = {action.id: action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")}
-    later = with_what_waits(transition.edges, (key for key in stops if stops[key].resource == operation.resource))
+    later = with_what_waits(transition.edges, (key for key in stops if stops[key].resource in members))
     return any(configured.clones.get(base_of(stops[key].resource)) != clone for key in later & stops.keys())
+
+
+def left_running(
+    transition: Transition, operation: GraphAction, configured: Configured, is_sound: Callable[[GraphAction], bool]
+) -> Transition:
+    """The transition in which the rest of a set serves while this operation `holds_up_others`, and so does what would
+    be stopped before it. is_sound: of a stop or a demotion, whether its instance has not failed."""
+    clone = configured.clones[base_of(operation.resource)]
+    ends = [action for action in transition.actions if action.kind == "rsc" and action.task in ("stop", "demote")]
+    of_set = (action.id for action in ends if configured.clones.get(base_of(action.resource)) == clone)
+    before = with_what_precedes(transition.edges, of_set)
+    early = (action.id for action in ends if action.id in before and is_sound(action))
+    return without(transition, with_what_waits(transition.edges, early))
 
 
 def past(transition: Transition, operation: GraphAction, configured: Configured) -> Transition:
@@ -113,7 +128,7 @@ def _tells_of(action: GraphAction) -> str:
 
 def _in_its_place(transition: Transition, stop: GraphAction, configured: Configured) -> set[int]:
     """The starts that would use the disk of what is being stopped, or count on it on its node."""
-    bound = set[str]().union(*(each for each in bound_together(configured.cib) if base_of(stop.resource) in each))
+    bound = in_line_with(configured.cib, [base_of(stop.resource)])
     disks = disks_of(stop.params)
     starts = (action for action in transition.actions if action.kind == "rsc" and action.task == "start")
     return {

@@ -139,6 +139,11 @@ def with_what_waits(edges: Iterable[tuple[int, int]], first: Iterable[int]) -> s
     return found
 
 
+def with_what_precedes(edges: Iterable[tuple[int, int]], last: Iterable[int]) -> set[int]:
+    """These actions, and all that they wait for."""
+    return with_what_waits(((then, first) for first, then in edges), last)
+
+
 def nearest(neighbors: Mapping[int, Collection[int]], start: int, chosen: Collection[int]) -> set[int]:
     """The chosen actions that are reached from one without passing another chosen one. neighbors: of each action."""
     found: set[int] = set()

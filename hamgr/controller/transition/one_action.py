@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of
-from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.graph import with_what_precedes
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _BELONG_TO_IT = ("cancel", "notify")  # monitors of the role that ends, and what the other instances are told
@@ -61,5 +61,5 @@ def told(action: GraphAction) -> str:
 
 
 def _before(transition: Transition, action: GraphAction) -> list[GraphAction]:
-    seen = with_what_waits(((then, first) for first, then in transition.edges), [action.id]) - {action.id}
+    seen = with_what_precedes(transition.edges, [action.id]) - {action.id}
     return [each for each in transition.actions if each.id in seen]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Set
 
 from hamgr.cib.instances import base_of
-from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.graph import with_what_precedes, with_what_waits
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.putting_off import ASIDES, without
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -64,21 +64,17 @@ def _needed(whole: Transition, walked: Transition, pauses: Mapping[int, _Service
             return action.id not in pauses and action.resource not in masters
         return is_probe(action) or (action.task not in ASIDES and _service(action) not in paused)
 
-    return _with_what_precedes(walked, (a.id for a in walked.actions if _is_real(a) and is_urgent(a)))
+    return with_what_precedes(walked.edges, (a.id for a in walked.actions if _is_real(a) and is_urgent(a)))
 
 
 def _in_vain(whole: Transition, left: Set[int]) -> set[int]:
     """Of these actions, those that only prepare what is put off: a notification, the end of a role's monitor."""
     deeds = {action.id for action in whole.actions if _is_real(action) and action.task not in ASIDES}
-    useless = _with_what_precedes(whole, deeds - left) - _with_what_precedes(whole, deeds & left)
+    useless = with_what_precedes(whole.edges, deeds - left) - with_what_precedes(whole.edges, deeds & left)
     changing = {action.resource for action in whole.actions if action.task in _ROLES and action.id not in left}
     told = {action.id for action in whole.actions if action.id in useless and action.meta.get("notify_type") == "pre"}
     ended = {action.id for action in whole.actions if action.task == "cancel" and action.resource in changing}
     return (told | ended) & left
-
-
-def _with_what_precedes(transition: Transition, last: Iterable[int]) -> set[int]:
-    return with_what_waits(((then, first) for first, then in transition.edges), last)
 
 
 def _is_real(action: GraphAction) -> bool:

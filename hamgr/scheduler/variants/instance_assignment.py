@@ -10,7 +10,7 @@ from hamgr.cib.instances import NO_SHUFFLE
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
-from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, Variant
+from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, NodeScores, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 
@@ -220,7 +220,7 @@ def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> Non
             child.placing.with_primaries.append(constraint)
     stays = is_true(clone.meta.get(NO_SHUFFLE)) and _may_stay(child) is not None
     for constraint in colocation_scores.with_dependents(clone):
-        if stays and constraint.primary_role == PROMOTED and constraint.score < 0:
-            continue  # what shuns the role is no reason to move a disk: the role can go elsewhere, or the dependent
+        if stays and constraint.primary_role in (PROMOTED, UNPROMOTED) and constraint.score < 0:
+            continue  # what shuns a role is no reason to move a disk: the role can go elsewhere, or the dependent
         if colocation_scores.has_influence(constraint, child) and (everything or constraint.score < 0):
             child.placing.with_dependents.append(constraint)

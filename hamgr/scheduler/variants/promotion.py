@@ -14,6 +14,7 @@ from hamgr.scheduler.placement import colocation_scores
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import (
     MERGE_OPTIONAL,
+    MERGE_POSITIVE,
     O_IMPLIES_FIRST_PRINTED,
     O_IMPLIES_THEN_PRINTED,
     O_OPTIONAL,
@@ -188,7 +189,7 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
                 clone.allowed,
                 constraint.attribute,
                 colocation_scores.float32(constraint.score / INFINITY),
-                MERGE_OPTIONAL if constraint.score < INFINITY else 0,
+                _merging(clone, constraint),
             )
     for constraint in colocation_scores.with_dependents(clone):
         if constraint.primary_role == PROMOTED and colocation_scores.has_influence(constraint):
@@ -213,6 +214,17 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
 
     instance_assignment.sort_instances(clone.children, compare)
     clone.placing.merging = False
+
+
+def _merging(clone: Resource, constraint: Colocation) -> int:
+    """How the scores of what the promoted role is to be with go into the instances' ranks.
+
+    With Pacemaker, where that cannot run counts against an instance, and can take the role from all that are left. A
+    replicated set does not go without a master for a preference.
+    """
+    if constraint.score >= INFINITY:
+        return 0
+    return MERGE_OPTIONAL | (MERGE_POSITIVE if constraint.score > 0 and is_true(clone.meta.get(NO_SHUFFLE)) else 0)
 
 
 def _promotable_on(rsc: Resource, counts: dict[Node, int], per_node: int) -> Node | None:

@@ -50,6 +50,23 @@ def test_what_belongs_with_an_operation_under_way_waits_for_it(task: str, waits:
     assert {name for name in CONFIGURED.primitives if busy.concerns(act("start", name, "n2"))} == waits
 
 
+@pytest.mark.parametrize(
+    ("more", "waits"),
+    [
+        ("tags: {all: [database, web]}", False),
+        ("  - order: {first: web, then: app}", False),
+        ("  - colocation: {resource: web, with: database, score: 100}", False),
+        ("  - colocation: {resource: database, with: web}", True),
+        ("  - order: {first: all, then: web}\ntags: {all: [database]}", True),
+        ("  - order: {sets: [{resources: [database, web], sequential: false}, {resources: [app]}]}", False),
+        ("  - order: {sets: [{resources: [web, database]}]}", True),
+    ],
+)
+def test_only_what_needs_it_or_is_needed_by_it_waits(more: str, waits: bool) -> None:
+    busy = busy_with([act("stop", "db")], (), (), Configured.of(cluster_file(f"{FILE}{more}\n").to_cib()))
+    assert busy.concerns(act("start", "web", "n2")) is waits
+
+
 def test_what_uses_the_disk_of_something_that_is_being_stopped_waits() -> None:
     """It may be gone from the file, or have another disk there now."""
     started = Started(DUMMY, {"claim": "data", "namespace": "db"})

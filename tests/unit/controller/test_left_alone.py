@@ -7,6 +7,7 @@ from fixtures.day_world import SetDay, file_with
 
 from hamgr.cib import history
 from hamgr.cli.render.why import render
+from hamgr.controller.requests.refusal import Refusal
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -35,6 +36,15 @@ def test_an_unmanaged_master_does_not_fail_when_its_node_is_in_standby(base: str
     day.rest()
     assert f"stop {name}@{node}" not in day.trace
     assert (day.masters(), day.violations) == ([(name, node)], [])
+
+
+def test_the_disks_of_a_set_are_not_left_alone_without_their_databases() -> None:
+    day = day_with("pair")
+    with pytest.raises(Refusal, match="`hamgr unmanage a` leaves all of the set alone"):
+        day.order("managed", resource="disk", on=False)
+    day.order("restart", resource="db")
+    day.rest()
+    assert day.masters()
 
 
 def test_why_names_the_master_whose_node_is_in_maintenance() -> None:

@@ -107,6 +107,19 @@ def test_a_switchover_from_or_to_a_node_in_maintenance_is_refused(node: str) -> 
         day.order("switchover", resource="a")
 
 
+@pytest.mark.parametrize("score", [50, 5000])
+def test_a_set_has_a_master_also_where_that_cannot_be_with_what_it_prefers(score: int) -> None:
+    day = SetDay(
+        file_with("pair", "second group", f"colocation: {{resource: a, role: Promoted, with: b, score: {score}}}")
+    )
+    day.rest()
+    ((_, node),) = day.masters()
+    day.lose(node)
+    for _ in range(3):
+        day.rest()
+    assert [where for _, where in day.masters()] == day.where("svc") != []
+
+
 def test_a_new_set_begins_though_its_role_is_banned_from_a_node() -> None:
     assert day_with("pair", prefers("n2", "-INFINITY", "a, role: Promoted")).masters()
 

@@ -17,6 +17,8 @@ from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 
 FILES = ["pair", "pair notify app", "three", "three notify reads"]
+AFTER_APP = "order: {first: app, then: a}"
+OPTIONALLY_AFTER_APP = "order: {first: app, then: a, kind: Optional}"
 FOLLOWS_THE_MASTER = "order: {first: a, first-action: promote, then: app, then-action: start}"
 
 
@@ -32,11 +34,20 @@ def vanish(day: SetDay, name: str) -> None:
     day.promoted.discard(where)
 
 
-def serves(day: SetDay) -> bool:
+def serves(day: SetDay, db: str = "db", service: str = "svc") -> bool:
     for _ in range(3):  # witnesses have some seconds before a node is lost
         day.rest()
     assert not day.violations
-    return [node for _, node in day.masters()] == day.where("svc") != []
+    return [node for _, node in day.masters(db)] == day.where(service) != []
+
+
+def with_slow_replica(step: str, *features: str) -> SetDay:
+    """db:1 has failed, and that step of its recovery takes long."""
+    day = SetDay(file_with(*features))
+    day.rest()
+    day.sick.add(("db:1", day.where("db:1")[0]))
+    day.hold(f"{step} db:1")
+    return day
 
 
 def joins_slowly(day: SetDay, probed: str) -> None:
@@ -159,7 +170,79 @@ def test_the_master_serves_while_what_the_set_is_ordered_after_cannot_be_stopped
     assert serves(day), day.trace
 
 
-def test_it_does_so_beside_an_instance_that_is_left_alone() -> None:
+@pytest.mark.parametrize("step", ["stop", "start"])
+@pytest.mark.parametrize("other", ["set", "group"])
+def test_meanwhile_another_database_that_shuns_the_set_fails_over(other: str, step: str) -> None:
+    day = with_slow_replica(
+        step, "pair", "app", f"second {other}", AFTER_APP, "colocation: {resource: b, with: a, score: -10}"
+    )
+    vanish(day, "app")
+    assert serves(day)
+    vanish(day, day.masters("db2")[0][0])
+    assert serves(day, "db2", "svc2"), day.trace
+
+
+LOOSELY = {
+    "rather apart": ["colocation: {resource: b, with: a, score: -100}"],
+    "used by the same": ["order: {first: a, then: app}", "order: {first: b, then: app}"],
+    "in need of the same": ["order: {first: app, then: a}", "order: {first: app, then: b}"],
+}
+
+
+@pytest.mark.parametrize("fault", ["gone", "node lost"])
+@pytest.mark.parametrize("tie", LOOSELY)
+def test_a_database_fails_over_while_another_one_that_it_does_not_need_is_being_stopped(tie: str, fault: str) -> None:
+    places = (f"location: {{resource: {each}, node: n{n}, score: 500}}" for n, each in enumerate(("a", "b", "app"), 1))
+    day = SetDay(file_with("group", "second group", "app", *LOOSELY[tie], *places))
+    day.rest()
+    day.sick.add(("db", "n1"))
+    day.hold("stop db")
+    vanish(day, "db2") if fault == "gone" else day.lose("n2")
+    assert serves(day, "db2", "svc2"), day.trace
+    assert day.where("db") == ["n1"], "its stop has not ended"
+    day.slow_ops.clear()
+    assert serves(day)
+
+
+@pytest.mark.parametrize("who", ["resource: b, with: a", "resource: a, with: b"])
+def test_none_is_started_beside_one_that_it_must_be_apart_from_until_that_is_stopped(who: str) -> None:
+    day = SetDay(file_with("group", "second group", f"colocation: {{{who}, score: -INFINITY}}"))
+    day.rest()
+    (node,) = day.where("db")
+    day.order("target-role", resource="a", role="Stopped")
+    day.hold("stop db")
+    day.order("move", resource="b", node=node)
+    day.rest()
+    assert day.where("db2") not in ([], [node])
+    day.slow_ops.clear()
+    day.rest()
+    assert day.where("db2") == [node]
+
+
+def test_the_master_serves_on_after_a_refresh_meanwhile() -> None:
+    day = with_slow_replica("start", "three", "app", AFTER_APP)
+    day.order("restart", resource="app")
+    day.rest()
+    day.order("cleanup", everything=True)
+    assert serves(day), day.trace
+
+
+def test_a_switchover_waits_for_no_stop_that_is_optionally_ordered_after_a_replicas() -> None:
+    day = with_slow_replica("stop", "three", "app", OPTIONALLY_AFTER_APP)
+    day.order("target-role", resource="app", role="Stopped")
+    day.order("standby", node=day.masters()[0][1], on=True)
+    assert serves(day)
+    assert day.masters()[0][0] == "db:2", day.trace
+
+
+def test_instances_do_not_displace_each_other_for_what_shuns_the_replicas() -> None:
+    shuns = "colocation: {resource: app, with: a, with-role: Unpromoted, score: -INFINITY}"
+    day = with_slow_replica("stop", "three", "app", shuns, "location: {resource: app, node: n1, score: INFINITY}")
+    day.lose(day.masters()[0][1])
+    assert serves(day), day.trace
+
+
+def test_the_master_serves_on_beside_an_instance_that_is_left_alone() -> None:
     day = SetDay(file_with("three", "app", "order: {first: app, then: a}"))
     day.rest()
     day.order("maintenance", node=day.where("db:2")[0], on=True)
@@ -175,10 +258,7 @@ def test_the_disk_of_a_replica_that_is_being_started_is_not_promoted_again_and_a
         "location: {resource: app, node: n1, score: 50}",
         "location: {resource: a, role: Promoted, node: n2, score: 50}",
     )
-    day = SetDay(file_with("pair", "app", "colocation: {resource: app, with: a}", *places))
-    day.rest()
-    day.sick.add(("db:1", day.where("db:1")[0]))
-    day.hold("start db:1")
+    day = with_slow_replica("start", "pair", "app", "colocation: {resource: app, with: a}", *places)
     day.lose(day.masters()[0][1])
     assert serves(day), day.trace
 
@@ -274,10 +354,7 @@ def test_none_is_tried_in_place_of_a_master_that_has_acknowledged_alone() -> Non
 
 @pytest.mark.parametrize("base", ["pair", "three"])
 def test_a_stop_that_is_only_optionally_ordered_after_a_replicas_holds_up_no_failover(base: str) -> None:
-    day = SetDay(file_with(base, "app", "order: {first: app, then: a, kind: Optional}"))
-    day.rest()
-    day.sick.add(("db:1", day.where("db:1")[0]))
-    day.hold("stop db:1")
+    day = with_slow_replica("stop", base, "app", OPTIONALLY_AFTER_APP)
     day.order("target-role", resource="app", role="Stopped")
     vanish(day, day.masters()[0][0])
     assert serves(day)

@@ -1,0 +1,80 @@
+"""Which resources have to do with each other, by groups, clones, colocations and orders. Pure.
+
+All names are configured ids. A group or a clone counts as a whole; a tag or a template ties nothing by itself.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import pairwise, product
+
+from hamgr.cib.model import Cib, Colocation, Order, Primitive
+from hamgr.cib.scores import INFINITY
+from hamgr.controller.transition.graph import with_what_precedes, with_what_waits
+from hamgr.controller.tree import tree
+
+_Tops = Mapping[str, Collection[int]]  # what a constraint can name: the places of those among the top-level resources
+
+
+def bound_to(cib: Cib, names: Iterable[str], by: tuple[type, ...] = (Colocation, Order)) -> set[str]:
+    """These resources, and all to which any chain of these kinds of constraints leads."""
+    tops = _tops(cib)
+    ties = list(_ties((each for each in cib.constraints if isinstance(each, by)), tops))
+    both_ways = [*ties, *((dependent, primary) for primary, dependent in ties)]
+    return _names(cib, with_what_waits(both_ways, _places(names, tops)))
+
+
+def in_line_with(cib: Cib, names: Iterable[str]) -> set[str]:
+    """These resources, what they need, and what needs them.
+
+    Not what only needs the same, or is needed by the same; nor what prefers their company, or shuns it.
+    """
+    tops = _tops(cib)
+    ties, places = list(_ties(filter(_is_need, cib.constraints), tops)), _places(names, tops)
+    return _names(cib, with_what_waits(ties, places) | with_what_precedes(ties, places))
+
+
+def _is_need(constraint: object) -> bool:
+    if isinstance(constraint, Colocation):
+        return constraint.score >= INFINITY or any((one.score or 0) >= INFINITY for one in constraint.sets)
+    return isinstance(constraint, Order)
+
+
+def _tops(cib: Cib) -> _Tops:
+    found: dict[str, set[int]] = defaultdict(set)
+    for place, top in enumerate(cib.resources):
+        for part in tree(top):
+            found[part.id].add(place)
+            if isinstance(part, Primitive) and part.template:
+                found[part.template].add(place)
+    return found | {tag: _places(members, found) for tag, members in cib.tags.items()}
+
+
+def _places(names: Iterable[str], tops: _Tops) -> set[int]:
+    return {place for name in names for place in tops.get(name, ())}
+
+
+def _names(cib: Cib, places: Iterable[int]) -> set[str]:
+    return {part.id for place in places for part in tree(cib.resources[place])}
+
+
+def _ties(constraints: Iterable[object], tops: _Tops) -> Iterator[tuple[int, int]]:
+    """(primary, dependent)"""
+    for constraint in constraints:
+        for primaries, dependents in _sides(constraint):
+            yield from product(_places(primaries, tops), _places(dependents, tops))
+
+
+def _sides(constraint: object) -> Iterator[tuple[Collection[str], Collection[str]]]:
+    match constraint:
+        case Order():
+            yield [constraint.first], [constraint.then]
+            sets = constraint.sets
+        case Colocation():
+            yield [constraint.with_rsc], [constraint.rsc]
+            sets = constraint.sets[::-1]
+        case _:
+            return
+    yield from pairwise(one.members for one in sets)
+    yield from ((one.members, one.members) for one in sets if one.sequential is not False)
