@@ -93,6 +93,10 @@ def busy_with(
     concerned = {base_of(entry.id) for entry in entries} | {base_of(name) for name, _ in taking}
     concerned |= {base_of(each.group) for each in started if each.group}
     concerned |= in_line_with(configured.cib, concerned) if concerned else set()
+    # The scheduler knows no constraints of what is configured no more, so that here all of its group's count.
+    orphans = (entry.started for entry in entries if entry.id not in configured.primitives)
+    former = {base_of(each.group) for each in orphans if each is not None and each.group}
+    concerned |= bound_to(configured.cib, former) if former else set()
     disks = frozenset(disk for each in started for disk in uses_of(each.params))
     return Busy(adding, frozenset(concerned), disks, frozenset(fenced))
 

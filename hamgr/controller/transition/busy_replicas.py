@@ -92,8 +92,9 @@ def past(transition: Transition, operation: GraphAction, configured: Configured)
     if operation.task == "stop":
         waiting = own | _in_its_place(transition, operation, configured)
     else:
-        # Also its disk's promotion: alone it would be undone, and ordered again.
-        waiting = {key for key in own if of_set[key].resource == operation.resource or of_set[key].task == "promote"}
+        # Also a change of its disk's role: alone that would be undone, and ordered again.
+        roles = {key for key in own if of_set[key].task in ("promote", "demote")}
+        waiting = roles | {key for key in own if of_set[key].resource == operation.resource}
     of_one_instance = (edge for edge in transition.edges if number.get(edge[0]) == number.get(edge[1]) is not None)
     aside = with_what_waits(of_one_instance, waiting)
     # Nobody is told of a stop or a start that is only this one's.

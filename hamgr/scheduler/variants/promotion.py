@@ -14,7 +14,6 @@ from hamgr.scheduler.placement import colocation_scores
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import (
     MERGE_OPTIONAL,
-    MERGE_POSITIVE,
     O_IMPLIES_FIRST_PRINTED,
     O_IMPLIES_THEN_PRINTED,
     O_OPTIONAL,
@@ -25,7 +24,7 @@ from hamgr.scheduler.state.constants import (
     UNKNOWN,
     UNPROMOTED,
 )
-from hamgr.scheduler.state.entities import Colocation, Node, Resource
+from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
 from hamgr.scheduler.state.parts import member_called, strip_instance
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.variants import instance_assignment
@@ -183,14 +182,16 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
             clone.allowed[node] = scores.add(child.placing.sort_index, clone.allowed.get(node, 0))
     for constraint in colocation_scores.with_primaries(clone):
         if constraint.dependent_role == PROMOTED:
-            clone.allowed = work.variants[constraint.primary.variant].add_scores(
+            merged = work.variants[constraint.primary.variant].add_scores(
                 work,
                 constraint.primary,
                 clone.allowed,
                 constraint.attribute,
                 colocation_scores.float32(constraint.score / INFINITY),
-                _merging(clone, constraint),
+                MERGE_OPTIONAL if constraint.score < INFINITY else 0,
             )
+            is_preference = 0 < constraint.score < INFINITY and is_true(clone.meta.get(NO_SHUFFLE))
+            clone.allowed = _as_bonus(clone.allowed, merged, constraint.score) if is_preference else merged
     for constraint in colocation_scores.with_dependents(clone):
         if constraint.primary_role == PROMOTED and colocation_scores.has_influence(constraint):
             colocation_scores.add_dependent_scores(work, clone, constraint, positive=True)
@@ -216,15 +217,15 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
     clone.placing.merging = False
 
 
-def _merging(clone: Resource, constraint: Colocation) -> int:
-    """How the scores of what the promoted role is to be with go into the instances' ranks.
+def _as_bonus(before: NodeScores, merged: NodeScores, score: int) -> NodeScores:
+    """The scores with a preference of that score, by which no node loses: the others gain in its place.
 
-    With Pacemaker, where that cannot run counts against an instance, and can take the role from all that are left. A
-    replicated set does not go without a master for a preference.
+    With Pacemaker it is a penalty for the nodes that do not meet it, an infinite one if it is for a group, and can take
+    the role from all instances. A replicated set does not go without a master for that.
     """
-    if constraint.score >= INFINITY:
-        return 0
-    return MERGE_OPTIONAL | (MERGE_POSITIVE if constraint.score > 0 and is_true(clone.meta.get(NO_SHUFFLE)) else 0)
+    gains = {node: max(merged[node] - had, -score) for node, had in before.items() if had >= 0}
+    least = min((0, *gains.values()))
+    return before | {node: scores.add(before[node], gain - least) for node, gain in gains.items()}
 
 
 def _promotable_on(rsc: Resource, counts: dict[Node, int], per_node: int) -> Node | None:

@@ -120,6 +120,24 @@ def test_a_set_has_a_master_also_where_that_cannot_be_with_what_it_prefers(score
     assert [where for _, where in day.masters()] == day.where("svc") != []
 
 
+@pytest.mark.parametrize("score", [100, 1000])
+def test_a_preference_that_no_instance_meets_leaves_their_ranks_as_they_are(score: int) -> None:
+    """It is as high as a promotion score."""
+    away = (prefers(node, "-INFINITY", "app") for node in ("n2", "n3"))
+    with_app = f"colocation: {{resource: a, role: Promoted, with: app, score: {score}}}"
+    day = day_with("pair", "app", "stickiness 0", prefers("n1", "-INFINITY"), *away, with_app)
+    assert day.masters()[0][0] == "db:0"
+    assert done(day, "promote") == []
+
+
+def test_a_preference_draws_the_role_to_an_instance_that_meets_it() -> None:
+    day = day_with("pair", "app", "colocation: {resource: a, role: Promoted, with: app, score: 5000}")
+    (node,) = day.where("db:1" if day.masters()[0][0] == "db:0" else "db:0")
+    day.order("move", resource="app", node=node)
+    day.rest()
+    assert day.masters()[0][1] == node
+
+
 def test_a_new_set_begins_though_its_role_is_banned_from_a_node() -> None:
     assert day_with("pair", prefers("n2", "-INFINITY", "a, role: Promoted")).masters()
 

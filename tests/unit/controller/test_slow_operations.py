@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import partial
 from types import SimpleNamespace
@@ -217,6 +218,26 @@ def test_none_is_started_beside_one_that_it_must_be_apart_from_until_that_is_sto
     day.slow_ops.clear()
     day.rest()
     assert day.where("db2") == [node]
+
+
+def test_none_is_started_beside_one_that_it_must_be_apart_from_and_that_was_renamed() -> None:
+    day = SetDay(file_with("group", "second group", "colocation: {resource: b, with: a, score: -INFINITY}"))
+    day.rest()
+    (node,) = day.where("db")
+    day.order("target-role", resource="a", role="Stopped")
+    day.hold("stop db")
+    day.order("move", resource="b", node=node)
+    day.apply(re.sub(r"(id|resource): (disk|db|svc)\b", r"\1: new-\2", day.text))
+    day.rest()
+    assert day.where("db") == [node] != day.where("db2")
+
+
+def test_the_disk_of_a_master_that_is_being_started_is_not_demoted_again_and_again() -> None:
+    day = day_with("pair")
+    day.sick.add(day.masters()[0])
+    day.hold("start db:0")
+    day.order("restart", resource="a")
+    assert serves(day)
 
 
 def test_the_master_serves_on_after_a_refresh_meanwhile() -> None:
