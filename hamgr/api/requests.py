@@ -452,7 +452,8 @@ class Reseed(Request[Done]):
 class Standby(Request[Done]):
     """Moves everything off a node, or lets it take part again.
 
-    anyway: though a foreign pod would keep a disk there, or a master there cannot hand its role over now.
+    anyway: though a foreign pod would keep a disk there, something unmanaged would stay there without its companions,
+    or a master there cannot hand its role over now.
     """
 
     kind = "standby"

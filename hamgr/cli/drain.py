@@ -90,7 +90,8 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
     if output != TEXT:
         click.echo(as_document(found.document(), output))
     else:
-        click.echo(f"{found.text()}\nDo it{' when that pod has ended' if found.foreign else ''}: hamgr drain {node}")
+        when = " when that pod has ended" if found.foreign else " all the same" if found.stranded else ""
+        click.echo(f"{found.text()}\nDo it{when}: hamgr drain {node}")
     return Exit.ERROR if found.stranded or found.foreign else Exit.OK
 
 
@@ -100,7 +101,7 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
 @click.option(
     "--anyway",
     is_flag=True,
-    help="Also when somebody else's pod would keep a disk there, or its master cannot hand over now.",
+    help="Also when somebody else's pod or something unmanaged stays there, or its master cannot hand over now.",
 )
 @click.option(
     "--wait",

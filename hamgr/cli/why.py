@@ -28,7 +28,6 @@ _REMEDIES = {
     "masked-probe-failure": "repair what its agent needs there, then hamgr cleanup {resource} --node {node}",
     "on-fail-migrate": "hamgr cleanup {resource} --node {node}",
     "ticket": "hamgr ticket grant TICKET",
-    "not-managed": "hamgr manage {resource}",
 }
 _UNFIT = {
     "standby": "hamgr unstandby {node}",
@@ -38,7 +37,6 @@ _UNFIT = {
 }
 _CIRCUMSTANCES = {
     "target-role": "hamgr enable {resource}",
-    "unmanaged": "hamgr manage {resource}",
     "maintenance-mode": "hamgr maintenance off",
     "blocked": "hamgr cleanup {resource}",
     "ticket": "hamgr ticket grant TICKET",
@@ -92,17 +90,23 @@ def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Itera
 def what_would_change(account: Account, resource: str, node: str = "") -> Iterator[str]:
     """Commands that would take away what keeps it off nodes, or off all of them."""
     for reason in account.circumstances:
-        if text := _CIRCUMSTANCES.get(reason.code):
+        if reason.code == "unmanaged":
+            yield f"hamgr manage {base_of(str(reason.data['whole']))}"
+        elif reason.code == "node-maintenance" and reason.node:
+            yield f"{reason.node}: {_UNFIT['maintenance'].format(node=reason.node)}"
+        elif text := _CIRCUMSTANCES.get(reason.code):
             yield text.format(resource=resource)
     for candidate in account.candidates:
         if not candidate.chosen and node in ("", candidate.node):
-            yield from _for_node(candidate, resource)
+            yield from _for_node(candidate, resource, account)
 
 
-def _for_node(candidate: Candidate, resource: str) -> Iterator[str]:
+def _for_node(candidate: Candidate, resource: str, account: Account) -> Iterator[str]:
     where = candidate.node
     if text := _UNFIT.get(candidate.unfit):
         yield f"{where}: {text.format(node=where)}"
+    elif candidate.score >= 0 and account.promotion_score is not None:  # `move` would be of all its instances
+        yield from (f"{where}: hamgr ban {account.within[-1]} {here}" for here in account.nodes if here != where)
     elif candidate.score >= 0:
         yield f"{where}: hamgr move {resource} {where}"
     for step in candidate.steps:

@@ -11,13 +11,16 @@ from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.cib import history
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Ticket, TicketConstraint
 from hamgr.cib.roles import UNPROMOTED
+from hamgr.controller.present import present
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.foresight import foresee, obstacle, parts, places, roles_of, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
+from hamgr.controller.transition.ties import in_line_with
 
 _KEPT_BY_HAMGR = ("fail-count-", "last-failure-", "parked-", "restart-", "shutdown", "terminate")
 _VERBS = {"standby": "hamgr standby NODE", "maintenance": "hamgr maintenance on NODE"}
@@ -122,6 +125,19 @@ class Orders:
             if stays - after.places.get(resource, {}).keys():
                 text = f"{what} would be down for as long as another pod keeps {why}. Nothing was changed"
                 raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
+
+    def refuse_to_part_from_unmanaged(self, node: str) -> None:
+        """Raises Refusal where something unmanaged would stay on the node, and what it needs, or what needs it, would
+        be stopped. In maintenance all of them stay."""
+        cib = self._cib()
+        running = (each.running for each in present(cib, int(self._now())).nodes if each.name == node)
+        here = {base_of(rsc.id): rsc for rsc in next(running, ()) if not rsc.orphan}
+        managed = {name for name, rsc in here.items() if rsc.managed}
+        for name in (name for name, rsc in here.items() if not rsc.managed and not rsc.blocked):
+            if others := sorted(managed & in_line_with(cib, [name])):
+                text = f"{name} is not managed and would stay on {node}, without {', '.join(others)}"
+                advice = f"have it managed first (`hamgr why {name}`); `--anyway` stops the rest all the same"
+                raise Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)

@@ -14,13 +14,14 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.round.set_rules import SetRules
 from hamgr.controller.round.start_rules import StartRules
-from hamgr.controller.round.timing import Timing
+from hamgr.controller.round.timing import PROBED, Timing
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
+from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.scheduler import schedule
@@ -28,6 +29,7 @@ from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.scheduler.unpack.status import read_options
 
 _ONCE_MORE = "what was refused may be possible now"
+_AFTER_PROBES_S = 1.0  # as a rule the transition has ended by itself before
 
 log = structlog.get_logger(__name__)
 
@@ -65,6 +67,7 @@ class Scheduling:
         self._is_first = not parts.cluster_state.transitions  # nobody has led this cluster to anything yet
         self._asked_at = float("-inf")
         self._recheck_s = 0.0  # what the options said when the scheduler was asked last
+        self._probing = 0  # the last transition of which something was put off until its probes have answered
         self._decided: tuple[SummaryLine, ...] = ()  # in the last transition
 
     def is_due(self) -> bool:
@@ -83,10 +86,16 @@ class Scheduling:
         """Whether a transition that only waits has lasted for so long that the scheduler has to be asked beside it.
 
         A database that starts for an hour must not hold up what may run again since its failure-timeout is over. For a
-        fence all starts wait anyway.
+        fence all starts wait anyway. Nor must a slow stop hold up what has only waited for the transition's probes.
         """
         lasts_s = self._parts.clock() - run.began
-        return 0 < self._recheck_s <= lasts_s and not run.graph.ready() and not run.awaits_fence
+        is_due = 0 < self._recheck_s <= lasts_s or (lasts_s >= _AFTER_PROBES_S and self._has_probed(run))
+        return is_due and not run.graph.ready() and not run.awaits_fence
+
+    def _has_probed(self, run: TransitionRun) -> bool:
+        if run.number != self._probing or not run.operations:
+            return False
+        return not any(is_probe(run.actions[each]) for each in run.graph.waiting | run.graph.in_flight)
 
     def ask(self) -> TransitionRun | None:
         """Ask the scheduler. None: nothing is to be begun. Raises NotYet, and SchedulerFailed, which was told then."""
@@ -187,6 +196,7 @@ class Scheduling:
         if why == _ONCE_MORE and walked.summary == self._decided:
             self._recorder.hold_back()
         number, self._decided = self._cluster_state.next_transition(), walked.summary
+        self._probing = number if then == PROBED else self._probing
         self._recorder.emit("transition", f"transition {number}: {why}", number=number)
         for line in walked.summary:
             told = facts(line, self._cluster.cib())

@@ -31,6 +31,8 @@ from hamgr.controller.transition.serving_on import serving_on
 from hamgr.executor.sets import PROMOTED, Peer, is_in_step
 from hamgr.scheduler.transition import GraphAction, Transition
 
+PROBED = "what runs where is known"
+
 
 class Timing:
     """Used by the control thread alone."""
@@ -67,7 +69,7 @@ class Timing:
             transition = past(transition, operation, configured)
         walked, soon = probes_first(transition, self._in_doubt(transition)), set[int]()
         if walked is not transition:
-            then = "what runs where is known"
+            then = PROBED
         else:
             walked = self._promotions_first(transition)
             soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}

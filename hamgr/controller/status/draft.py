@@ -37,12 +37,13 @@ from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_RESOURCE, POD, Obj, home_of, instance_of, is_terminating
-from hamgr.kube.pods import has_ended, is_parked, node_of
+from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.transition import GraphAction
 
+_SERVES_NOT = (PodState.CRASHING, PodState.ENDED, PodState.TERMINATING)
 _DOING = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting"}  # crm_mon's words
 _DOING |= {"migrate_to": "Migrating", "migrate_from": "Migrating"}
 
@@ -125,10 +126,11 @@ class Draft:
                 continue
             if rsc.recorded.start_pending or MAKE_PODS.isdisjoint(values_of(rsc.primitive)):
                 continue
-            there = {node_of(pod) for pod in self._pods(rsc) if not (is_terminating(pod) or has_ended(pod))}
+            there = {node_of(pod) for pod in self._pods(rsc) if judge_pod(pod).state not in _SERVES_NOT}
             for node in (each for each in unwatched if each not in there):
-                text = f"{rsc.id} is on record on {node}, but its pod has ended or was deleted: it does not serve"
-                yield Finding("resource-gone", f"{text} until the maintenance is over", CRITICAL, rsc.id, node)
+                text = f"{rsc.id} is on record on {node}, but its pod keeps crashing, has ended or was deleted"
+                left = "hamgr does not recover it until the maintenance is over"
+                yield Finding("resource-gone", f"{text}: {left}", CRITICAL, rsc.id, node)
 
     def _pods(self, rsc: Resource) -> list[Obj]:
         """A primitive's; of an instance of an anonymous clone those of all instances."""

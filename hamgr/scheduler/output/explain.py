@@ -187,12 +187,17 @@ def _held(work: WorkingSet, rsc: Resource) -> Iterator[Reason]:
         yield Reason("blocked", rsc.id)
     elif work.options.maintenance:
         yield Reason("maintenance-mode", rsc.id)
+    elif node := next((each.name for each in rsc.running_on if each.maintenance), ""):
+        yield Reason("node-maintenance", rsc.id, node)
     elif rsc.maintenance:
         yield Reason("node-maintenance", rsc.id)
     elif work.options.fencing and not work.have_stonith_resource:
         yield Reason("no-fence-device", rsc.id)
     elif not rsc.managed:
-        yield Reason("unmanaged", rsc.id)
+        outermost = rsc
+        while outermost.parent is not None and not outermost.parent.managed:
+            outermost = outermost.parent
+        yield Reason("unmanaged", rsc.id, data={"whole": outermost.id})
 
 
 # --- node by node -----------------------------------------------------------------------------------------

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
 from fixtures.day_world import SetDay, file_with
 
 from hamgr.cib import history
 from hamgr.cli.render.why import render
+from hamgr.cli.why import what_helps
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
@@ -29,13 +32,58 @@ def test_an_unmanaged_master_does_not_fail_when_its_node_is_in_standby(base: str
     ((name, node),) = day.masters()
     day.order("managed", resource="db", on=False)
     for on in (True, False):
-        day.order("standby", node=node, on=on)
+        day.order("standby", node=node, on=on, anyway=True)
         day.rest()
     assert history.fail_counts(day.cluster_state.state(node)) == {}
     day.order("managed", resource="db", on=True)
     day.rest()
     assert f"stop {name}@{node}" not in day.trace
     assert (day.masters(), day.violations) == ([(name, node)], [])
+
+
+@pytest.mark.parametrize(("base", "unmanaged"), [("pair", "db"), ("pair", "a"), ("group", "db"), ("group", "disk")])
+def test_standby_does_not_take_the_clients_from_an_unmanaged_database(base: str, unmanaged: str) -> None:
+    day = day_with(base)
+    day.order("managed", resource=unmanaged, on=False)
+    with pytest.raises(Refusal, match=r"is not managed and would stay on n2, without .*svc"):
+        day.order("standby", node=day.masters()[0][1], on=True)
+
+
+@pytest.mark.parametrize(
+    "order",
+    [
+        {"kind": "managed", "resource": "a", "on": False},
+        {"kind": "maintenance", "on": True},
+    ],
+)
+def test_standby_is_taken_where_all_that_belongs_together_stays(order: dict[str, Any]) -> None:
+    day = day_with("group", "app")
+    day.order(**order)
+    day.order("standby", node=day.masters()[0][1], on=True)
+    day.rest()
+    assert day.trace == []
+
+
+@pytest.mark.parametrize(
+    ("order", "helps"),
+    [
+        ({"kind": "maintenance", "node": "n2", "on": True}, "n2: hamgr maintenance off n2"),
+        ({"kind": "managed", "resource": "db", "on": False}, "hamgr manage db"),
+        ({"kind": "managed", "resource": "a", "on": False}, "hamgr manage a"),
+    ],
+)
+@pytest.mark.parametrize("asked", ["a", "db"])
+def test_why_names_the_command_that_ends_it(asked: str, order: dict[str, Any], helps: str) -> None:
+    day = day_with("pair")
+    day.order(**order)
+    told = what_helps(run(day.cluster.cib(), int(day.time), explain=True), asked)
+    assert [each for each in told if "manage" in each or "maintenance" in each] == [helps]
+
+
+def test_why_advises_no_move_of_all_instances() -> None:
+    day = day_with("pair")
+    told = what_helps(run(day.cluster.cib(), int(day.time), explain=True), "a")
+    assert told == ["n1: hamgr ban a n2", "n1: hamgr ban a n3"]
 
 
 def test_the_disks_of_a_set_are_not_left_alone_without_their_databases() -> None:

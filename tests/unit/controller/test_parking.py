@@ -54,6 +54,7 @@ class Pods:
         self.more_disks: dict[str, str] = {}  # claims beside `data`, each with its driver
         self.in_use: dict[str, list[str]] = {}  # node: what its kubelet reports
         self.terminating: set[str] = set()
+        self.crashing: set[str] = set()
         self.ready_since: dict[str, str] = {}  # node: lastTransitionTime of its condition Ready
         self.joined = "1960-01-01T00:00:00Z"  # when these nodes were made
 
@@ -85,6 +86,9 @@ class Pods:
                 pod["spec"]["containers"][0]["volumeMounts"] = [{"name": "inline", "mountPath": "/i"}]
             if pod["spec"]["nodeName"] in self.terminating:
                 pod["metadata"]["deletionTimestamp"] = "now"
+            if pod["spec"]["nodeName"] in self.crashing:
+                waits = {"name": "c", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
+                pod["status"] = {"phase": "Running", "containerStatuses": [waits]}
         return pods
 
 
@@ -197,16 +201,16 @@ def test_what_is_on_a_node_in_maintenance_has_no_standby_that_kubernetes_could_s
 
 
 @pytest.mark.parametrize("node", ["", "n1"])
-@pytest.mark.parametrize(("pods", "codes"), [({"n1": False}, []), ({}, ["resource-gone"])])
-def test_in_maintenance_the_status_tells_of_a_pod_that_is_gone(
-    node: str, pods: dict[str, bool], codes: list[str]
-) -> None:
+@pytest.mark.parametrize(("pod", "codes"), [("runs", []), ("gone", ["resource-gone"]), ("crashes", ["resource-gone"])])
+def test_in_maintenance_the_status_tells_of_a_pod_that_is_gone(node: str, pod: str, codes: list[str]) -> None:
+    pods = Pods() if pod == "gone" else Pods(n1=False)
+    pods.crashing = {"n1"} if pod == "crashes" else set()
     world = at_rest("n3")
     order = Request("1", "maintenance", {"on": True, "node": node}, "root", 0.0)
     RequestHandlers(world.parts, world.leader, None, None).carry_out(order)
     world.settle()
     leadership = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1")
-    found = published_by(reporter_of(world, leadership, Pods(**pods))).findings
+    found = published_by(reporter_of(world, leadership, pods)).findings
     assert [one.code for one in found if one.resource == "db" and one.severity == "critical"] == codes
 
 

@@ -240,6 +240,15 @@ def test_the_disk_of_a_master_that_is_being_started_is_not_demoted_again_and_aga
     assert serves(day)
 
 
+def test_what_a_cluster_file_adds_does_not_wait_for_the_stop_of_what_it_removes() -> None:
+    day = SetDay(file_with("group", "app"))
+    day.rest()
+    day.change("id: app, agent: pod, params: {image: app}", "id: web, agent: pod, params: {image: web}")
+    day.hold("stop app")
+    day.rest()
+    assert day.where("web")
+
+
 def test_the_master_serves_on_after_a_refresh_meanwhile() -> None:
     day = with_slow_replica("start", "three", "app", AFTER_APP)
     day.order("restart", resource="app")
