@@ -89,7 +89,6 @@ def leaders(etcd_server: EtcdServer, api_server: Path, world: World, tmp_path: P
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.long
 def test_sigkill_at_every_point_of_every_level(leaders: Leaders) -> None:
     began, total = time.monotonic(), 0
     for name in SCENARIOS:
