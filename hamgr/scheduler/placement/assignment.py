@@ -142,7 +142,9 @@ def _apply_this_with(work: WorkingSet, rsc: Resource, constraint: Colocation) ->
     if work.explain:
         primary, role = constraint.primary, constraint.primary_role
         by_role = role in (PROMOTED, UNPROMOTED)
-        meant = (leaf for leaf in primary.leaves() if not by_role or leaf.next_role == role)
+        meant = [leaf for leaf in primary.leaves() if not by_role or leaf.next_role == role]
+        if role == PROMOTED:  # where a part of that instance is left alone, the rest gets nowhere else
+            meant = [leaf for leaf in meant if not leaf.managed] or meant
         nodes = dict.fromkeys(leaf.assigned_to.name for leaf in meant if leaf.assigned_to is not None)
         data: dict[str, str | int] = {"constraint": constraint.id, "primary": primary.id, "wanted": constraint.score}
         data |= {"role": ROLE_NAMES[role]} if by_role else {}

@@ -104,6 +104,13 @@ def test_why_names_the_master_whose_node_is_in_maintenance() -> None:
     assert day.where("app") == before
 
 
+def test_why_names_one_node_for_an_unmanaged_master_whose_disk_has_to_leave() -> None:
+    day = day_with("pair")
+    day.order("managed", resource="db", on=False)
+    day.order("standby", node="n2", on=True, anyway=True)
+    assert "the promoted instance of a is, which is on n2 (" in why(day, "svc")
+
+
 def test_why_names_only_the_instances_of_the_role_that_is_asked_for() -> None:
     day = day_with("pair", "app", "colocation: {resource: app, with: a, with-role: Unpromoted}")
     assert f"an unpromoted instance of a is, which is on {day.where('db:1')[0]} (" in why(day, "app")
