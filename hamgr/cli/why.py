@@ -8,6 +8,7 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.cib.instances import base_of
+from hamgr.cib.roles import PROMOTED
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.live import read_live
@@ -27,7 +28,6 @@ _REMEDIES = {
     "fatal-error": "correct it in the cluster file, then hamgr cleanup {resource}",
     "masked-probe-failure": "repair what its agent needs there, then hamgr cleanup {resource} --node {node}",
     "on-fail-migrate": "hamgr cleanup {resource} --node {node}",
-    "ticket": "hamgr ticket grant TICKET",
 }
 _UNFIT = {
     "standby": "hamgr unstandby {node}",
@@ -39,7 +39,7 @@ _CIRCUMSTANCES = {
     "target-role": "hamgr enable {resource}",
     "maintenance-mode": "hamgr maintenance off",
     "blocked": "hamgr cleanup {resource}",
-    "ticket": "hamgr ticket grant TICKET",
+    "ticket": "hamgr ticket grant {ticket}",
 }
 
 
@@ -70,11 +70,13 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
 
 def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:
     """The commands that would change where a resource is; of a member that nothing moves alone, those for its group."""
-    found, name = accounts(work, resource), base_of(resource)
-    if told := dict.fromkeys(text for account in found for text in what_would_change(account, name, node)):
-        return list(told)
-    whole = found[0].within[-1:] if found else ()
-    return what_helps(work, whole[0], node) if whole and whole[0] != resource else []
+    found = accounts(work, resource)
+    told = [text for account in found for text in what_would_change(account, base_of(resource), node)]
+    if not told:
+        groups = ((account.within[0], account.within[-1]) for account in found if account.within)
+        beside = ((each, whole) for group, whole in dict.fromkeys(groups) for each in accounts(work, group))
+        told = [text for each, whole in beside for text in what_would_change(each, whole, node)]
+    return list(dict.fromkeys(told))
 
 
 def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Iterator[str]:
@@ -95,7 +97,9 @@ def what_would_change(account: Account, resource: str, node: str = "") -> Iterat
         elif reason.code == "node-maintenance" and reason.node:
             yield f"{reason.node}: {_UNFIT['maintenance'].format(node=reason.node)}"
         elif text := _CIRCUMSTANCES.get(reason.code):
-            yield text.format(resource=resource)
+            yield text.format(resource=resource, ticket=reason.data.get("ticket"))
+    for reason in account.unpromotable:
+        yield from _for_order(str(reason.data.get("constraint", "")), reason.node)
     for candidate in account.candidates:
         if not candidate.chosen and node in ("", candidate.node):
             yield from _for_node(candidate, resource, account)
@@ -106,17 +110,22 @@ def _for_node(candidate: Candidate, resource: str, account: Account) -> Iterator
     if text := _UNFIT.get(candidate.unfit):
         yield f"{where}: {text.format(node=where)}"
     elif candidate.score >= 0 and account.promotion_score is not None:  # `move` would be of all its instances
-        yield from (f"{where}: hamgr ban {account.within[-1]} {here}" for here in account.nodes if here != where)
+        cost = " (after a switchover)" if account.role == PROMOTED else ""
+        yield from (f"{where}: hamgr ban {account.within[-1]} {here}{cost}" for here in account.nodes if here != where)
     elif candidate.score >= 0:
         yield f"{where}: hamgr move {resource} {where}"
     for step in candidate.steps:
         if int(step.data.get("score", 0)) >= 0:
             continue
-        constraint = str(step.data.get("constraint", ""))
-        if step.code == "location" and constraint.startswith("cli-ban-"):
-            yield f"{where}: hamgr clear {constraint.removeprefix('cli-ban-').rpartition('-on-')[0]} {where}"
+        if step.code == "location":
+            yield from _for_order(str(step.data["constraint"]), where)
         elif text := _REMEDIES.get(step.code):
             yield f"{where}: {text.format(resource=resource, node=where)}"
+
+
+def _for_order(constraint: str, node: str) -> Iterator[str]:
+    if constraint.startswith("cli-ban-"):
+        yield f"{node}: hamgr clear {constraint.removeprefix('cli-ban-').rpartition('-on-')[0]} {node}"
 
 
 @click.command()

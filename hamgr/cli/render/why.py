@@ -31,7 +31,7 @@ def plain(accounts: Sequence[Account]) -> list[dict[str, Any]]:
             "changes": [
                 {"action": line.action, "reason": line.reason, "blocked": line.blocked} for line in account.changes
             ],
-            "circumstances": [_coded(reason, sentences.circumstance(reason)) for reason in account.circumstances],
+            "circumstances": [_coded(reason, sentences.circumstance(reason)) for reason in _as_a_whole(account)],
             "candidates": [
                 {
                     "node": each.node,
@@ -49,13 +49,17 @@ def plain(accounts: Sequence[Account]) -> list[dict[str, Any]]:
     ]
 
 
+def _as_a_whole(account: Account) -> tuple[Reason, ...]:
+    return (*account.circumstances, *account.unpromotable)
+
+
 def _coded(reason: Reason, text: str) -> dict[str, Any]:
     return {"code": reason.code, "node": reason.node, **reason.data, "text": text}
 
 
 def _account(account: Account, node: str) -> Iterator[str]:
     yield _headline(account)
-    for text in dict.fromkeys(sentences.circumstance(reason) for reason in account.circumstances):
+    for text in dict.fromkeys(sentences.circumstance(reason) for reason in _as_a_whole(account)):
         yield f"  * {text}"
     if account.candidates:
         yield "  Nodes:"

@@ -401,7 +401,7 @@ class RequestHandlers:
         value = "on" if order.on else taken_back(self._sets_of(node), "standby", "off")
         wanted = self._cluster_state.overrides.node_attribute(node, "standby", value)
         if order.on and not order.anyway:
-            self._orders.refuse_to_part_from_unmanaged(node)
+            self._orders.refuse_to_part_from_unmanaged(wanted, "`--anyway` stops the rest all the same")
             sets.refuse_if_writes_would_wait(self._parts, node)
             self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` stops it all the same")
         self._override(order, by, wanted)

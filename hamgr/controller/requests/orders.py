@@ -69,6 +69,7 @@ class Orders:
                 raise Refusal(text, Exit.ERROR)
             self._refuse_before_fences(order.resource, "`--anyway` moves it all the same")
             self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
+            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` moves it all the same")
         name = f"cli-prefer-{order.resource}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -77,6 +78,8 @@ class Orders:
         """Keep a resource off a node. Raises Refusal when it runs and would run nowhere then."""
         until = self._until(order.lifetime_s)
         wanted = self._cluster_state.overrides.ban(order.resource, order.node, order.role, until)
+        if not order.anyway:
+            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` bans it all the same")
         if not order.anyway and not order.role:
             now = int(self._now())
             is_up = runs(self._cib(), order.resource, now)
@@ -126,18 +129,27 @@ class Orders:
                 text = f"{what} would be down for as long as another pod keeps {why}. Nothing was changed"
                 raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
 
-    def refuse_to_part_from_unmanaged(self, node: str) -> None:
-        """Raises Refusal where something unmanaged would stay on the node, and what it needs, or what needs it, would
-        be stopped. In maintenance all of them stay."""
-        cib = self._cib()
-        running = (each.running for each in present(cib, int(self._now())).nodes if each.name == node)
-        here = {base_of(rsc.id): rsc for rsc in next(running, ()) if not rsc.orphan}
-        managed = {name for name, rsc in here.items() if rsc.managed}
-        for name in (name for name, rsc in here.items() if not rsc.managed and not rsc.blocked):
-            if others := sorted(managed & in_line_with(cib, [name])):
-                text = f"{name} is not managed and would stay on {node}, without {', '.join(others)}"
-                advice = f"have it managed first (`hamgr why {name}`); `--anyway` stops the rest all the same"
-                raise Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)
+    def refuse_to_part_from_unmanaged(self, wanted: Overrides, advice: str) -> None:
+        """Raises Refusal where something unmanaged would stay as it is, and what it needs, or what needs it, would be
+        stopped or taken from its node."""
+        cib, now = self._cib(), int(self._now())
+        leaves = (leaf for top in present(cib, now).resources for leaf in top.leaves())
+        alone = [leaf for leaf in leaves if leaf.running_on and not (leaf.managed or leaf.blocked or leaf.orphan)]
+        if not alone:
+            return
+        without, after = foresee(cib, now).places, foresee(self._cib(overrides=wanted), now).places
+        for leaf in alone:
+            name, node = base_of(leaf.id), leaf.running_on[0].name
+            its_own = {base_of(each.id) for each in leaf.top().leaves()}
+            others = set()
+            for other in in_line_with(cib, [name]):
+                was, will = roles_of(without, [other]), roles_of(after, [other])
+                if (was and not will) or (other in its_own and node in was and node not in will):
+                    others.add(other)
+            if others:
+                text = f"{name} is not managed and would stay on {node}, without {', '.join(sorted(others))}"
+                first = f"have it managed first (`hamgr why {name}`)"
+                raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)

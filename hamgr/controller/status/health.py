@@ -71,16 +71,17 @@ class Insight:
     """What the status document does not say.
 
     accounts: of each primitive that is down, what the scheduler says about it now. under_way: the resources that the
-    transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. stranded: by
-    primitive. unwarmed: by primitive, the node on which a pod of it should be parked and is not warm. waiting: by
-    primitive, what is missing outside for its start. held_up: by primitive, the action that is held up and keeps it
-    from starting. refused: by primitive, why its promotion was. constraints: those in force. unprobed: what ran until
-    its history was dropped, by `hamgr refresh` say.
+    transition under way starts, moves or promotes. deciding: the scheduler is about to be asked. more_to_come: it will
+    be once that transition has ended, its probes say. stranded: by primitive. unwarmed: by primitive, the node on which
+    a pod of it should be parked and is not warm. waiting: by primitive, what is missing outside for its start. held_up:
+    by primitive, the action that is held up and keeps it from starting. refused: by primitive, why its promotion was.
+    constraints: those in force. unprobed: what ran until its history was dropped, by `hamgr refresh` say.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
     under_way: frozenset[str] = frozenset()
     deciding: bool = False
+    more_to_come: bool = False
     stranded: Mapping[str, Stranded] = field(default_factory=dict)
     unwarmed: Mapping[str, str] = field(default_factory=dict)
     waiting: Mapping[str, str] = field(default_factory=dict)
@@ -280,12 +281,11 @@ def is_down(resource: ResourceStatus) -> bool:
 
 
 def down_in(resource: ResourceStatus) -> list[ResourceStatus]:
-    """Its primitives that are down and should not be: of a clone, all of them, and only where none runs."""
+    """Its primitives that are down and should not be: of a clone, those of which no instance runs."""
     leaves = [leaf for leaf in primitives(resource) if not leaf.orphaned]
     down = [leaf for leaf in leaves if is_down(leaf)]
-    if resource.kind == "clone" and len(down) < len(leaves):
-        return []
-    return down
+    running = {base_of(leaf.id) for leaf in leaves if resource.kind == "clone" and not is_down(leaf)}
+    return [leaf for leaf in down if base_of(leaf.id) not in running]
 
 
 def needing_reasons(resource: ResourceStatus) -> list[ResourceStatus]:
@@ -296,17 +296,26 @@ def needing_reasons(resource: ResourceStatus) -> list[ResourceStatus]:
     return list(primitives(resource)) if not resource.orphaned and down_in(resource) else []
 
 
+def _instances(clone: ResourceStatus) -> list[list[ResourceStatus]]:
+    """The primitives of each instance."""
+    found: dict[str, list[ResourceStatus]] = {}
+    for leaf in primitives(clone):
+        _, _, number = leaf.id.partition(":")
+        found.setdefault(number or f"{leaf.id} on {leaf.nodes}", []).append(leaf)
+    return list(found.values())
+
+
 def _has_promoted(clone: ResourceStatus) -> bool:
     """Whether an instance is promoted, and all of it runs: its disk has that role as well, also while its database is
     being restarted. A promotion that is under way may be refused."""
-    instances: dict[str, list[ResourceStatus]] = {}
-    for leaf in primitives(clone):
-        _, _, number = leaf.id.partition(":")
-        instances.setdefault(number or f"{leaf.id} on {leaf.nodes}", []).append(leaf)
-    return any(
-        all(leaf.role == "Promoted" and leaf.pending != "Promoting" and not is_down(leaf) for leaf in parts)
-        for parts in instances.values()
-    )
+
+    def is_promoted(parts: list[ResourceStatus]) -> bool:
+        # An unmanaged database keeps the role when its disk is demoted.
+        deciding = [leaf for leaf in parts if not leaf.managed] or parts
+        has_role = all(leaf.role == "Promoted" and leaf.pending != "Promoting" for leaf in (*deciding, parts[-1]))
+        return has_role and not any(map(is_down, parts))
+
+    return any(map(is_promoted, _instances(clone)))
 
 
 def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -316,7 +325,7 @@ def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> 
     elif down:
         yield _down(resource, down, doc, insight)
     elif resource.promotable and not _has_promoted(resource):
-        yield _unpromoted(resource, insight)
+        yield _unpromoted(resource, doc, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
             yield from _of_what_runs(leaf, doc, insight)
@@ -355,7 +364,7 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
     missing = insight.waiting.get(root.id)
     why = f"{root.id} waits: {missing}" if missing else _why_down(root, insight.accounts.get(root.id), doc)
     moving = any(leaf.id in insight.under_way or leaf.pending for leaf in down)
-    if not moving and not insight.deciding:
+    if not moving and not insight.deciding and not _comes_next(root, doc, insight):
         return Finding("resource-down", f"{what} is down and should run: {why}", CRITICAL, resource=top.id)
     doing = "it is being started" if moving else why
     if held := next((insight.held_up[leaf.id] for leaf in down if leaf.id in insight.held_up), ""):
@@ -369,6 +378,28 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
         ),
         until_then=Finding("resource-recovering", f"{what} is down: {doing}", resource=top.id),
     )
+
+
+def _awaited_master(account: Account | None) -> str:
+    """The clone with whose promoted instance it has to run, and that is not going to have one; empty: none."""
+    steps = (step for candidate in (account.candidates if account else ()) for step in _against(candidate))
+    lacking = (step.data for step in steps if step.code == "with-primary" and not step.data["where"])
+    return next((str(data["primary"]) for data in lacking if data.get("role") == "Promoted"), "")
+
+
+def _comes_next(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> bool:
+    """Whether its start is for the next transition: what is new is probed first, and a set is started before it is
+    known who can be promoted."""
+    account = insight.accounts.get(leaf.id)
+    if name := _awaited_master(account):
+        awaited = (each for top in doc.resources if top.id == name for each in primitives(top))
+        return any(each.id in insight.under_way or (is_down(each) and _is_next(each, insight)) for each in awaited)
+    return _is_next(leaf, insight)
+
+
+def _is_next(leaf: ResourceStatus, insight: Insight) -> bool:
+    account = insight.accounts.get(leaf.id)
+    return insight.more_to_come and account is not None and any(not line.blocked for line in account.changes)
 
 
 def _awaited_promotion(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> str:
@@ -409,8 +440,11 @@ def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insigh
     if any(leaf.agent != _SERVICE for leaf in down):
         return ""
     needed = {name for leaf in down if leaf.id in insight.accounts for name in _needed_by(insight.accounts[leaf.id])}
-    off = (base_of(part.id) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)
-    return next((f"it goes with {name}, which is disabled" for name in off if name in needed), "")
+    parts = ((top, part) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)
+    off = (
+        base_of(part.id) for top, part in parts if base_of(part.id) in needed or (top.promotable and top.id in needed)
+    )
+    return next((f"it goes with {name}, which is disabled" for name in off), "")
 
 
 def _needed_by(account: Account) -> set[str]:
@@ -436,11 +470,11 @@ def _depends(leaf: ResourceStatus, down: list[ResourceStatus], accounts: Mapping
 _HELD = {
     "blocked": "find out why under Failed Resource Actions, mend it, then `hamgr cleanup {resource}`",
     "maintenance-mode": "`hamgr maintenance off`",
-    "node-maintenance": "`hamgr maintenance off NODE`",
+    "node-maintenance": "`hamgr maintenance off {node}`",
     "unmanaged": "`hamgr manage {resource}`, or is-managed in the cluster file",
     "no-fence-device": "give the cluster file a section `fencing`",
     "no-quorum": "bring etcd's members back",
-    "ticket": "the ticket has to be granted here",
+    "ticket": "`hamgr ticket grant {ticket}`",
     "locked": "bring that node back, or `hamgr cleanup {resource}`",
     "pending": "`hamgr events -f` shows when it comes",
 }
@@ -449,12 +483,10 @@ _HELD = {
 def _why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> str:
     if account is None:
         return f"the scheduler is being asked why; `hamgr simulate --live --why {leaf.id}` asks it, too"
-    for code, advice in _HELD.items():
-        reason = _circumstance(account, code)
-        if code == "pending" and _has_no_place(account):
-            continue  # what is still under way changes nothing about that
-        if reason is not None:
-            return f"{_clause(sentences.circumstance(reason))} ({advice.format(resource=base_of(leaf.id))})"
+    if held := _why_held(account):
+        return held
+    if clone := _awaited_master(account):
+        return f"it waits until an instance of {clone} is promoted"
     for line in account.changes:
         if line.blocked:
             return (
@@ -472,6 +504,19 @@ def _why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> 
     return nowhere(leaf.id, account, doc.failed, doc.bans)
 
 
+def _why_held(account: Account) -> str:
+    """What keeps a resource as a whole from being started or promoted, and what ends that; empty: nothing does."""
+    for code, advice in _HELD.items():
+        reason = _circumstance(account, code)
+        if code == "pending" and _has_no_place(account):
+            continue  # what is still under way changes nothing about that
+        if reason is not None:
+            resource = base_of(str(reason.data.get("whole", account.resource)))
+            helps = advice.format(resource=resource, node=reason.node or "NODE", ticket=reason.data.get("ticket"))
+            return f"{_clause(sentences.circumstance(reason))} ({helps})"
+    return ""
+
+
 def _has_no_place(account: Account) -> bool:
     """Whether every node is out of the question for it, by a ban say."""
     found = account.candidates
@@ -484,7 +529,7 @@ def _clause(sentence: str) -> str:
     return text[0].lower() + text[1:]
 
 
-def _unpromoted(top: ResourceStatus, insight: Insight) -> Finding | Lasting:
+def _unpromoted(top: ResourceStatus, doc: StatusDoc, insight: Insight) -> Finding | Lasting:
     account = next((insight.accounts[leaf.id] for leaf in primitives(top) if leaf.id in insight.accounts), None)
     limited = _circumstance(account, "target-role")
     if limited is not None or top.disabled:
@@ -495,11 +540,35 @@ def _unpromoted(top: ResourceStatus, insight: Insight) -> Finding | Lasting:
             return Finding("resource-unpromoted", f"nothing of {top.id} is promoted: {why}", CRITICAL, resource=top.id)
     if any(leaf.id in insight.unprobed for leaf in primitives(top)):
         return _being_probed(top)
-    text = f"nothing of {top.id} is promoted: `hamgr simulate --live --why {top.id}` says why"
+    text = f"nothing of {top.id} is promoted: {_why_unpromoted(top, doc, insight.accounts)}"
     found = Finding("resource-unpromoted", text, CRITICAL, resource=top.id)
     if insight.deciding or any(leaf.id in insight.under_way for leaf in primitives(top)):
         return Lasting(found, until_then=replace(found, severity="warning", text=f"{top.id} is being promoted"))
     return found
+
+
+def _why_unpromoted(top: ResourceStatus, doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
+    """Instance by instance, each by the name of its last member; those that run come first."""
+    said: dict[str, list[str]] = {}
+    for parts in sorted(_instances(top), key=lambda parts: any(map(is_down, parts))):
+        if all(part.id in accounts for part in parts) and (why := _why_not_promoted(parts, doc, accounts)):
+            said.setdefault(why, []).append(parts[-1].id)
+    return ". ".join(f"{', '.join(names)}: {why}" for why, names in said.items()) or f"`hamgr why {top.id}` says why"
+
+
+def _why_not_promoted(parts: list[ResourceStatus], doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
+    if held := next(filter(None, (_why_held(accounts[part.id]) for part in parts)), ""):
+        return held
+    if down := next(filter(is_down, parts), None):
+        return f"it is down: {_why_down(down, accounts[down.id], doc)}"
+    for reason in accounts[parts[-1].id].unpromotable[-1:]:
+        constraint = str(reason.data.get("constraint", ""))
+        if constraint.startswith("cli-"):
+            banned = next((ban.resource for ban in doc.bans if ban.constraint == constraint), base_of(parts[-1].id))
+            return f"the role was banned from {reason.node} (`hamgr clear {banned}`)"
+        said = f" ({parts[-1].note})" if parts[-1].note and not constraint else ""
+        return f"{_clause(sentences.circumstance(reason))}{said}"
+    return ""
 
 
 def _is_stranded(leaf: ResourceStatus, insight: Insight) -> bool:

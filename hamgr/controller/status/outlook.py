@@ -70,9 +70,11 @@ def _at_its_best(configuration: Cib) -> Cib:
 
 
 def _alone_on(work: WorkingSet, node: str) -> list[str]:
-    """What is missed when a node is gone: the primitives that run there alone, of a clone what is promoted there."""
+    """What is missed when a node is gone: the primitives that run there alone, of a clone what is promoted there.
+
+    Not what is left alone, if only in part: that is told of anyway, and the answer ends with the `unmanage`."""
     found = []
-    for top in work.resources:
+    for top in (each for each in work.resources if all(leaf.managed for leaf in each.leaves())):
         for leaf in top.leaves():
             there = [running.name for running in leaf.running_on] == [node]
             apart = leaf.settings.fence_device or leaf.orphan or leaf.in_bundle()

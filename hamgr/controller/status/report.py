@@ -199,6 +199,7 @@ class Reporter:
                 if action.task in _BRINGS
             },
             deciding=self._transitions.wanted and self._transitions.run is None,
+            more_to_come=self._transitions.wanted,
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},

@@ -31,13 +31,15 @@ class Busy:
     instances: being started or probed, as they are on record. Of those the scheduler knows what will be, so that only
     they themselves, and what waits for them, have to be left alone. resources: primitives, by their configured ids,
     that need something that is being stopped, promoted, demoted, moved or fenced, or are needed by it. disks: that such
-    instances use. nodes: being fenced though the scheduler would not have them fenced.
+    instances use. nodes: being fenced though the scheduler would not have them fenced. serving: primitives that only an
+    optional order ties to those resources, and with which all is well: they are not stopped or demoted meanwhile.
     """
 
     instances: frozenset[str] = frozenset()
     resources: frozenset[str] = frozenset()
     disks: Disks = frozenset()
     nodes: frozenset[str] = frozenset()
+    serving: frozenset[str] = frozenset()
 
     def concerns(self, action: GraphAction) -> bool:
         """Whether an action has to wait until something of this has ended. A fence waits for nothing."""
@@ -46,6 +48,8 @@ class Busy:
         resource = base_of(action.resource)
         if action.node in self.nodes or action.entry in self.instances or resource in self.resources:
             return True
+        if action.task in ("stop", "demote"):
+            return resource in self.serving
         if action.task == "notify" and action.meta.get("notify_operation") == "start":
             return resource in {base_of(instance) for instance in self.instances}
         return action.task == "start" and bool(self.disks & uses_of(action.params))
@@ -72,7 +76,7 @@ def as_being_started(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
 
 
 def busy_with(
-    operations: Iterable[GraphAction], fenced: Collection[str], states: Iterable[NodeState], configured: Configured
+    operations: Iterable[GraphAction], fenced: Collection[str], states: Collection[NodeState], configured: Configured
 ) -> Busy:
     """What is under way.
 
@@ -92,13 +96,26 @@ def busy_with(
     started = [entry.started for entry in entries if entry.started is not None]
     concerned = {base_of(entry.id) for entry in entries} | {base_of(name) for name, _ in taking}
     concerned |= {base_of(each.group) for each in started if each.group}
+    ordered = in_line_with(configured.cib, concerned, optional=True) if concerned else set()
     concerned |= in_line_with(configured.cib, concerned) if concerned else set()
+    serving = ordered - concerned
+    serving -= in_line_with(configured.cib, _to_recover(states)) if serving else set()
     # The scheduler knows no constraints of what is configured no more, so that here all of its group's count.
     orphans = (entry.started for entry in entries if entry.id not in configured.primitives)
     former = {base_of(each.group) for each in orphans if each is not None and each.group}
     concerned |= bound_to(configured.cib, former) if former else set()
     disks = frozenset(disk for each in started for disk in uses_of(each.params))
-    return Busy(adding, frozenset(concerned), disks, frozenset(fenced))
+    return Busy(adding, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
+
+
+def _to_recover(states: Iterable[NodeState]) -> set[str]:
+    """What has failed, or is on a node that is gone, by configured ids."""
+    return {
+        base_of(entry.id)
+        for state in states
+        for entry in state.resources
+        if history.awaits_stop(state, entry.id) or (history.is_active(entry) and not state.in_ccm)
+    }
 
 
 def bound_to_unprobed(states: Iterable[NodeState], configured: Configured, disks: Collection[str] = ()) -> set[str]:

@@ -25,20 +25,33 @@ def bound_to(cib: Cib, names: Iterable[str], by: tuple[type, ...] = (Colocation,
     return _names(cib, with_what_waits(both_ways, _places(names, tops)))
 
 
-def in_line_with(cib: Cib, names: Iterable[str]) -> set[str]:
-    """These resources, what they need, and what needs them.
+def in_line_with(cib: Cib, names: Iterable[str], *, optional: bool = False) -> set[str]:
+    """These resources, what they need, and what needs them. optional: orders of that kind count as needs.
 
-    Not what only needs the same, or is needed by the same; nor what prefers their company, or shuns it.
+    Not what only needs the same, or is needed by the same; nor what prefers their company, or shuns it; nor what comes
+    before them by an order that is not symmetrical.
     """
     tops = _tops(cib)
-    ties, places = list(_ties(filter(_is_need, cib.constraints), tops)), _places(names, tops)
-    return _names(cib, with_what_waits(ties, places) | with_what_precedes(ties, places))
+    places, needs = _places(names, tops), [each for each in cib.constraints if _is_need(each, optional=optional)]
+    both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
+    waiting = with_what_waits(list(_ties(needs, tops)), places)
+    return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
-def _is_need(constraint: object) -> bool:
+def _is_need(constraint: object, *, optional: bool) -> bool:
     if isinstance(constraint, Colocation):
         return constraint.score >= INFINITY or any((one.score or 0) >= INFINITY for one in constraint.sets)
-    return isinstance(constraint, Order)
+    return isinstance(constraint, Order) and (optional or _kinds(constraint) != {"optional"})
+
+
+def _holds_both_ways(order: Order) -> bool:
+    return order.symmetrical is not False or "serialize" in _kinds(order)
+
+
+def _kinds(order: Order) -> set[str]:
+    """Its own, and those of its sets."""
+    own = order.kind or ("optional" if order.score == 0 else "mandatory")
+    return {kind.lower() for kind in (own, *(one.kind for one in order.sets)) if kind}
 
 
 def _tops(cib: Cib) -> _Tops:

@@ -9,7 +9,7 @@ from hamgr.cib.records import dataclass
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.inputs.attributes import target_role
 from hamgr.scheduler.output import graph, summary
-from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNKNOWN, UNPROMOTED, Variant
+from hamgr.scheduler.state.constants import PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNKNOWN, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.transition import Reason, SummaryLine
@@ -45,6 +45,7 @@ _STEPS = _BANS | {
     "with-dependent",
     "with-primary",
 }
+_AGAINST_PROMOTION = ("no-promotion-score", "promotion-barred")
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +73,7 @@ class Account:
     circumstances: tuple[Reason, ...]
     candidates: tuple[Candidate, ...]  # best first
     promotion_score: int | None
+    unpromotable: tuple[Reason, ...] = ()  # what keeps its instance from the promoted role, beside the circumstances
 
 
 def accounts(work: WorkingSet, name: str) -> tuple[Account, ...]:
@@ -130,6 +132,7 @@ def _account(work: WorkingSet, rsc: Resource, changes: tuple[SummaryLine, ...], 
     role = UNPROMOTED if rsc.role == STARTED and rsc.top().settings.promotable else rsc.role
     around = tuple(_around(rsc))
     promotable = rsc.top().settings.promotable and rsc.assigned_to is not None
+    unpromotable = (each for each in reasons if each.code in _AGAINST_PROMOTION and rsc.next_role != PROMOTED)
     return Account(
         resource=rsc.id,
         within=tuple(part.id for part in around),
@@ -141,6 +144,7 @@ def _account(work: WorkingSet, rsc: Resource, changes: tuple[SummaryLine, ...], 
         circumstances=tuple(_circumstances(work, rsc, around, reasons)),
         candidates=tuple(_candidates(work, rsc, around, reasons)),
         promotion_score=_instance(rsc).placing.sort_index if promotable else None,
+        unpromotable=tuple(unpromotable),
     )
 
 

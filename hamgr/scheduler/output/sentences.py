@@ -47,6 +47,8 @@ _CIRCUMSTANCES: Mapping[str, Callable[[Reason], str]] = {
     ),
     "no-quorum": lambda r: f"The cluster has no quorum; {_POLICIES[str(r.data['policy'])]}.",
     "no-quorum-demote": lambda r: "Without quorum it may not be promoted.",
+    "no-promotion-score": lambda r: "Its agent does not offer it for promotion: no promotion score, or a negative one.",
+    "promotion-barred": lambda r: f"It may not be promoted on {r.node} (constraint {r.data['constraint']}).",
     "pending": lambda r: f"Its {r.data['operation']} on {r.node} has not come back yet.",
     "failed": lambda r: (
         f"Its {_operation(r.data)} failed on {r.node} (exit code {r.data['rc']}); "

@@ -11,7 +11,7 @@ from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNPROMOTED, Variant
-from hamgr.scheduler.state.entities import Node, NodeScores, Resource
+from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
@@ -213,14 +213,27 @@ def _assign_instance(
     return chosen is not None
 
 
+def is_preference(clone: Resource, constraint: Colocation) -> bool:
+    """Whether a colocation has a finite score, and the clone is a replicated set: for that it moves no disk that is in
+    use unless it is about the instances themselves, and never goes without a master."""
+    return abs(constraint.score) < INFINITY and is_true(clone.meta.get(NO_SHUFFLE))
+
+
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
+    stays = is_true(clone.meta.get(NO_SHUFFLE)) and _may_stay(child) is not None
     for constraint in colocation_scores.with_primaries(clone):
+        if (
+            stays
+            and constraint.dependent_role == PROMOTED == parts.current_role(child)
+            and is_preference(clone, constraint)
+        ):
+            continue  # the role goes first, if the preference is worth that
         if everything or constraint.score < 0 or constraint.score == INFINITY:
             child.placing.with_primaries.append(constraint)
-    stays = is_true(clone.meta.get(NO_SHUFFLE)) and _may_stay(child) is not None
     for constraint in colocation_scores.with_dependents(clone):
-        if stays and constraint.primary_role in (PROMOTED, UNPROMOTED) and constraint.score < 0:
-            continue  # what shuns a role is no reason to move a disk: the role can go elsewhere, or the dependent
+        shuns_a_role = constraint.primary_role in (PROMOTED, UNPROMOTED) and constraint.score < 0
+        if stays and (shuns_a_role or is_preference(clone, constraint)):
+            continue  # no reason to move a disk: the role can go elsewhere, or the dependent
         if colocation_scores.has_influence(constraint, child) and (everything or constraint.score < 0):
             child.placing.with_dependents.append(constraint)

@@ -24,7 +24,7 @@ from hamgr.scheduler.state.constants import (
     UNKNOWN,
     UNPROMOTED,
 )
-from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
+from hamgr.scheduler.state.entities import Colocation, Node, Resource
 from hamgr.scheduler.state.parts import member_called, strip_instance
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.variants import instance_assignment
@@ -161,6 +161,8 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
     if role in (STARTED, UNKNOWN):
         score = promotion_score(child, node)
         child.priority = -1 if score is None else score
+        if work.explain and child.priority < 0:
+            work.because("no-promotion-score", child, node)
     elif role in (UNPROMOTED, STOPPED):
         child.priority = -INFINITY
     for location in (*child.placing.locations, *clone.placing.locations):
@@ -168,9 +170,16 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
             for other, score in location.nodes:
                 if other is node:
                     child.priority = scores.add(child.priority, score)
-                    work.because("promotion-location", child, node, score=score, constraint=location.id)
+                    if work.explain and score < 0 and child.priority < 0:
+                        work.because("promotion-barred", child, node, constraint=location.id)
     for constraint in colocation_scores.with_primaries(child):
+        if instance_assignment.is_preference(clone, constraint):
+            continue
+        before = [part.priority for part in child.with_descendants()]
         work.variants[child.variant].apply_colocation(work, child, constraint.primary, constraint, True)
+        after = (part.priority for part in child.with_descendants())  # of a group, its first member's
+        if work.explain and any(now < min(had, 0) for had, now in zip(before, after, strict=True)):
+            work.because("promotion-barred", child, node, constraint=constraint.id)
     child.placing.sort_index = INFINITY if role == PROMOTED else child.priority
 
 
@@ -181,19 +190,17 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
         if child.placing.sort_index >= 0:
             clone.allowed[node] = scores.add(child.placing.sort_index, clone.allowed.get(node, 0))
     for constraint in colocation_scores.with_primaries(clone):
-        if constraint.dependent_role == PROMOTED:
-            merged = work.variants[constraint.primary.variant].add_scores(
-                work,
-                constraint.primary,
-                clone.allowed,
-                constraint.attribute,
-                colocation_scores.float32(constraint.score / INFINITY),
-                MERGE_OPTIONAL if constraint.score < INFINITY else 0,
-            )
-            is_preference = 0 < constraint.score < INFINITY and is_true(clone.meta.get(NO_SHUFFLE))
-            clone.allowed = _as_bonus(clone.allowed, merged, constraint.score) if is_preference else merged
+        if constraint.dependent_role != PROMOTED:
+            continue
+        if instance_assignment.is_preference(clone, constraint):
+            _add_bonus(clone, constraint)
+        else:
+            _follow_primary(work, clone, constraint, placed)
     for constraint in colocation_scores.with_dependents(clone):
-        if constraint.primary_role == PROMOTED and colocation_scores.has_influence(constraint):
+        has_a_say = colocation_scores.has_influence(constraint) and not instance_assignment.is_preference(
+            clone, constraint
+        )
+        if constraint.primary_role == PROMOTED and has_a_say:
             colocation_scores.add_dependent_scores(work, clone, constraint, positive=True)
     if clone.placing.tickets:
         from hamgr.scheduler.constraints import tickets
@@ -217,15 +224,32 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
     clone.placing.merging = False
 
 
-def _as_bonus(before: NodeScores, merged: NodeScores, score: int) -> NodeScores:
-    """The scores with a preference of that score, by which no node loses: the others gain in its place.
+def _follow_primary(
+    work: WorkingSet, clone: Resource, constraint: Colocation, placed: list[tuple[Resource, Node]]
+) -> None:
+    """Rank the nodes by the scores of what the role is colocated with. placed: the instances with their nodes."""
+    before, factor = clone.allowed, colocation_scores.float32(constraint.score / INFINITY)
+    mode = MERGE_OPTIONAL if constraint.score < INFINITY else 0
+    primary = constraint.primary
+    clone.allowed = work.variants[primary.variant].add_scores(work, primary, before, constraint.attribute, factor, mode)
+    for child, node in placed if work.explain else ():
+        if clone.allowed.get(node, 0) < 0 <= before.get(node, 0):
+            work.because("promotion-barred", child, node, constraint=constraint.id)
 
-    With Pacemaker it is a penalty for the nodes that do not meet it, an infinite one if it is for a group, and can take
-    the role from all instances. A replicated set does not go without a master for that.
+
+def _add_bonus(clone: Resource, preference: Colocation) -> None:
+    """Raise the nodes that meet a preference of the role by its score.
+
+    With Pacemaker the others are lowered, which can take the role from all instances, and the stickiness of a group
+    counts in full. A replicated set does not go without a master for a preference, nor take a replica that is behind.
     """
-    gains = {node: max(merged[node] - had, -score) for node, had in before.items() if had >= 0}
-    least = min((0, *gains.values()))
-    return before | {node: scores.add(before[node], gain - least) for node, gain in gains.items()}
+    primary, role = preference.primary, preference.primary_role
+    holders = parts.instances(primary) if primary.is_clone() or primary.bundle is not None else [primary]
+    places = [each.location(current=False) for each in holders if role in (UNKNOWN, parts.next_role(each))]
+    for node, score in clone.allowed.items():
+        is_beside = any(colocation_scores.same_value(preference.attribute, node, each) for each in places if each)
+        if is_beside is (preference.score > 0):
+            clone.allowed[node] = scores.add(score, abs(preference.score))
 
 
 def _promotable_on(rsc: Resource, counts: dict[Node, int], per_node: int) -> Node | None:

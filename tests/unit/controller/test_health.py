@@ -47,14 +47,14 @@ def test_nothing_is_found_where_all_is_well() -> None:
     [
         (Reason("blocked", "db"), ("it is blocked", "`hamgr cleanup db`")),
         (Reason("maintenance-mode", "db"), ("the cluster is in maintenance mode", "`hamgr maintenance off`")),
-        (Reason("node-maintenance", "db"), ("its node is in maintenance", "`hamgr maintenance off NODE`")),
+        (Reason("node-maintenance", "db", "n2"), ("its node is in maintenance", "`hamgr maintenance off n2`")),
         (Reason("unmanaged", "db"), ("it is not managed", "`hamgr manage db`")),
         (Reason("no-fence-device", "db"), ("there is no fence device", "section `fencing`")),
         (
             Reason("no-quorum", "db", data={"policy": "stop"}),
             ("the cluster has no quorum", "bring etcd's members back"),
         ),
-        (Reason("ticket", "db", data={"ticket": "t", "policy": "stop"}), ("its ticket t is not granted", "has to be")),
+        (Reason("ticket", "db", data={"ticket": "t", "policy": "stop"}), ("its ticket t is not granted", "grant t`")),
         (Reason("locked", "db", "n2"), ("it waits for n2", "bring that node back")),
         (
             Reason("pending", "db", "n2", {"operation": "start"}),
@@ -103,7 +103,8 @@ def test_a_promotable_clone_of_which_nothing_is_promoted_is_critical_unless_some
     assert (finding.code, finding.severity) == ("resource-disabled", WARNING)
     disk = replace(DB, id="disk:0", role="Promoted")
     for restarting in (replace(DB, id="db:0", role="Unpromoted"), replace(DB, id="db:0", nodes=(), pending="Starting")):
-        (finding,) = found(replace(WELL, resources=(replace(clone, children=(disk, restarting)),)))
+        replica = replace(DB, id="db:1", role="Unpromoted")
+        (finding,) = found(replace(WELL, resources=(replace(clone, children=(disk, restarting, replica)),)))
         assert finding.code == "resource-unpromoted"
     promoted = replace(clone, children=(replace(DB, id="db:0", role="Promoted"),))
     assert found(replace(WELL, resources=(promoted,))) == []

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from concurrent.futures import Future
 from dataclasses import dataclass
 from itertools import count
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
-from fixtures.leader_world import FILE, World, at_once, published_by
+from fixtures.desk import Desk
+from fixtures.leader_world import FILE, World
 
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
 from hamgr.cib import history
 from hamgr.controller.placement.node_constraints import NodeRule
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.status.draft import Draft
-from hamgr.controller.status.outlook import Outlook
-from hamgr.controller.status.report import Reporter
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
@@ -33,46 +30,6 @@ resources:
 
 def with_more(text: str) -> str:
     return ONE + text
-
-
-class Desk:
-    """A leader's reporter, looked at as `hamgr status` does."""
-
-    def __init__(self, world: World) -> None:
-        self.world = world
-        self.unwarmed: dict[str, str] = {}
-        self.published: dict[str, Any] = {}
-        leadership: Any = SimpleNamespace(token=SimpleNamespace(revision=7), node="n1", fenced_txn=self._write)
-        self.reporter = Reporter(
-            *(world.parts, world.leader, leadership, None, lambda: self.unwarmed),
-            submit=at_once,
-            outlook=Outlook(world.parts, self._submit),
-        )
-        self.busy: list[tuple[Callable[[], Any], Future[Any]]] | None = None  # questions that nobody has answered yet
-
-    def _write(self, puts: dict[str, Any]) -> None:
-        self.published = puts["status"]
-
-    def _submit(self, question: Callable[[], Any]) -> Future[Any]:
-        if self.busy is None:
-            return at_once(question)
-        self.busy.append((question, Future()))
-        return self.busy[-1][1]
-
-    def look(self, after_s: float = 0.0) -> StatusDoc:
-        """The status now, or after so much longer of the same. The leader's term itself does not go on meanwhile."""
-        document = published_by(self.reporter)
-        if after_s:
-            self.world.time += after_s
-            document = published_by(self.reporter)
-        return document
-
-    def look_ahead(self) -> StatusDoc:
-        """The status after the reporter has had the time to ask of each node what would be without it."""
-        for _ in range(4):
-            self.world.time += 1.0
-            self.reporter.publish(news=True)
-        return published_by(self.reporter)
 
 
 def override(world: World, change: Callable[[Overrides], Overrides]) -> None:

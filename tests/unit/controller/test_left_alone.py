@@ -49,6 +49,31 @@ def test_standby_does_not_take_the_clients_from_an_unmanaged_database(base: str,
         day.order("standby", node=day.masters()[0][1], on=True)
 
 
+@pytest.mark.parametrize("base", ["pair", "group"])
+def test_nor_does_a_ban(base: str) -> None:
+    day = day_with(base)
+    day.order("managed", resource="db", on=False)
+    with pytest.raises(Refusal, match=r"db is not managed and would stay on n2, without .*svc"):
+        day.order("ban", resource="a", node="n2")
+
+
+def test_nor_does_the_standby_of_a_node_with_what_the_set_is_ordered_after() -> None:
+    day = day_with("pair", "app", "order: {first: app, then: a}", "location: {resource: app, node: n1, score: 5000}")
+    day.order("managed", resource="db", on=False)
+    with pytest.raises(Refusal, match=r"db is not managed and would stay on n., without .*svc"):
+        day.order("standby", node="n1", on=True)
+
+
+@pytest.mark.parametrize("kind", ["Optional", "Mandatory"])
+def test_what_only_comes_after_an_unmanaged_database_may_leave_its_node(kind: str) -> None:
+    together = (f"location: {{resource: {name}, node: n2, score: 50}}" for name in ("a", "app"))
+    day = day_with("group", "app", f"order: {{first: a, then: app, kind: {kind}}}", *together)
+    day.order("managed", resource="a", on=False)
+    day.order("standby", node="n2", on=True)
+    day.rest()
+    assert (day.where("svc"), day.where("app")) == (["n2"], ["n3"])
+
+
 @pytest.mark.parametrize(
     "order",
     [
@@ -83,7 +108,12 @@ def test_why_names_the_command_that_ends_it(asked: str, order: dict[str, Any], h
 def test_why_advises_no_move_of_all_instances() -> None:
     day = day_with("pair")
     told = what_helps(run(day.cluster.cib(), int(day.time), explain=True), "a")
-    assert told == ["n1: hamgr ban a n2", "n1: hamgr ban a n3"]
+    assert told == ["n1: hamgr ban a n2 (after a switchover)", "n1: hamgr ban a n3"]
+
+
+def test_why_of_one_instance_advises_nothing_about_another() -> None:
+    day = day_with("pair")
+    assert what_helps(run(day.cluster.cib(), int(day.time), explain=True), "db:1") == ["n1: hamgr ban a n3"]
 
 
 def test_the_disks_of_a_set_are_not_left_alone_without_their_databases() -> None:

@@ -114,9 +114,7 @@ def test_a_set_has_a_master_also_where_that_cannot_be_with_what_it_prefers(score
     )
     day.rest()
     ((_, node),) = day.masters()
-    day.lose(node)
-    for _ in range(3):
-        day.rest()
+    after_the_loss_of(day, node)
     assert [where for _, where in day.masters()] == day.where("svc") != []
 
 
@@ -261,3 +259,49 @@ def test_a_service_is_said_to_follow_the_master_and_not_any_instance(role: str |
     day.rest()
     told = render(accounts(run(day.cluster.cib(), int(day.time), explain=True), "svc"))
     assert f"it has to be where the promoted instance of a is, which is {where} " in told
+
+
+def after_the_loss_of(day: SetDay, node: str) -> None:
+    day.lose(node)
+    for _ in range(3):
+        day.rest()
+
+
+def role_with_b(score: int) -> str:
+    return f"colocation: {{resource: a, role: Promoted, with: b, score: {score}}}"
+
+
+def test_the_last_instance_is_promoted_though_the_role_would_rather_not_be_there() -> None:
+    day = day_with("pair", "second group", prefers("n3", 5000, "b"), role_with_b(-2000), standby=("n1",))
+    after_the_loss_of(day, "n2")
+    assert [node for _, node in day.masters()] == day.where("svc") == ["n3"]
+
+
+@pytest.mark.parametrize(("score", "heir"), [(50, "n3"), (-50, "n1")])
+def test_a_preference_chooses_between_equal_replicas(score: int, heir: str) -> None:
+    day = day_with("three", "second group", prefers("n3", 5000, "b"))
+    day.apply(f"{day.text}  - {role_with_b(score)}\n")
+    after_the_loss_of(day, "n2")
+    assert day.masters()[0][1] == heir
+
+
+def test_a_preference_for_a_group_weighs_no_more_than_its_score() -> None:
+    day = day_with("three", "second group", prefers("n3", 5000, "b"))
+    day.apply(f"{day.text}  - {role_with_b(1)}\n")
+    day.behind["db:1"] = "1"
+    day.rest()
+    after_the_loss_of(day, "n2")
+    assert day.masters() == [("db:2", "n1")]
+
+
+@pytest.mark.parametrize("tie", [role_with_b(1), "colocation: {resource: b, with: a, with-role: Promoted, score: 1}"])
+def test_the_stickiness_of_a_group_does_not_draw_the_master(tie: str) -> None:
+    day = day_with("three", "second group", prefers("n3", 5000, "b"), "stickiness 1000")
+    day.apply(f"{day.text}  - {tie}\n")
+    assert done(day, "demote") == []
+
+
+def test_a_set_comes_to_rest_whose_role_likes_what_dislikes_the_set() -> None:
+    shuns_replicas = "colocation: {resource: app, with: a, with-role: Unpromoted, score: -INFINITY}"
+    dislikes = "colocation: {resource: b, with: a, score: -100}"
+    assert day_with("pair", "app", "second group", role_with_b(200), dislikes, shuns_replicas).masters()

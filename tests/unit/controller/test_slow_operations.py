@@ -410,3 +410,37 @@ def test_of_a_transition_that_was_left_nothing_is_told_to_be_waiting() -> None:
     told = published_by(reporter_of(day, SimpleNamespace(token=None, node="n1"))).transition
     assert told is not None
     assert (told.total - told.done, {each.state for each in told.actions}) == (1, {"done", "running"})
+
+
+APART = ("location: {resource: app, node: n1, score: 500}", "location: {resource: a, node: n1, score: -INFINITY}")
+
+
+@pytest.mark.parametrize("base", ["pair", "group"])
+@pytest.mark.parametrize("fault", ["host", "pod"])
+@pytest.mark.parametrize(
+    "order",
+    [
+        "first: app, then: a, kind: Optional",
+        "first: a, then: app, symmetrical: false",
+    ],
+)
+def test_a_failover_waits_for_no_stop_that_it_does_not_need(base: str, fault: str, order: str) -> None:
+    day = day_with(base, "app", f"order: {{{order}}}", *APART)
+    day.order("target-role", resource="app", role="Stopped")
+    day.hold("stop app")
+    ((name, node),) = day.masters()
+    day.lose(node) if fault == "host" else vanish(day, name)
+    assert serves(day), day.trace
+
+
+@pytest.mark.parametrize("base", ["pair", "group"])
+def test_an_optional_order_of_two_stops_holds_from_one_transition_to_the_next(base: str) -> None:
+    day = day_with(base, "app", "order: {first: a, then: app, kind: Optional}", *APART)
+    day.order("target-role", resource="app", role="Stopped")
+    day.hold("stop app")
+    day.order("target-role", resource="a", role="Stopped")
+    day.rest()
+    assert day.masters()
+    day.slow_ops.clear()
+    day.rest()
+    assert not day.truth

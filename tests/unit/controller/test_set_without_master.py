@@ -1,0 +1,131 @@
+"""A set has no master: `hamgr status` and `hamgr why` say what keeps each instance from the role, and what helps."""
+
+from __future__ import annotations
+
+import pytest
+from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
+
+from hamgr.api.status import CRITICAL, WARNING, Finding
+from hamgr.cli.render.why import render
+from hamgr.cli.why import what_helps
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.output.explain import accounts
+
+WAITS = "svc is down and should run: it waits until an instance of a is promoted"
+
+
+def day_with(*features: str) -> SetDay:
+    """Of a pair, db:0 is the master on n2 and db:1 its replica on n3."""
+    day = SetDay(file_with(*features))
+    day.rest()
+    return day
+
+
+def findings(day: SetDay) -> dict[str, Finding]:
+    """At rest, by code and resource."""
+    for _ in range(3):
+        day.rest()
+    return {f"{each.code} {each.resource}": each for each in Desk(day).look_ahead().findings}
+
+
+def why(day: SetDay, name: str) -> str:
+    work = run(day.cluster.cib(), int(day.time), explain=True)
+    return "\n".join((render(accounts(work, name)), *what_helps(work, name)))
+
+
+def without_the_masters_node(day: SetDay) -> dict[str, Finding]:
+    day.order("standby", node="n1", on=True, anyway=True)
+    day.lose("n2")
+    return findings(day)
+
+
+def test_a_ban_of_the_role() -> None:
+    day = day_with("pair")
+    day.order("ban", resource="a", node="n3", role="Promoted")
+    told = without_the_masters_node(day)
+    assert told["resource-unpromoted a"].text.endswith(": db:0, db:1: the role was banned from n3 (`hamgr clear a`)")
+    assert told["resource-down svc"].text == WAITS
+    assert "It may not be promoted on n3 (constraint cli-ban-a-on-n3)" in why(day, "db")
+    assert "n3: hamgr clear a n3" in why(day, "db")
+    day.order("clear", resource="a")
+    assert "resource-unpromoted a" not in findings(day)
+
+
+@pytest.mark.parametrize(
+    ("constraint", "name"),
+    [
+        ("location: {resource: a, role: Promoted, node: n3, score: -INFINITY}", "location-a-n3"),
+        ("colocation: {resource: a, role: Promoted, with: app}", "colocation-a-app"),
+    ],
+)
+def test_a_constraint_of_the_file(constraint: str, name: str) -> None:
+    day = day_with("pair", "app", "location: {resource: app, node: n3, score: -INFINITY}", constraint)
+    told = without_the_masters_node(day)["resource-unpromoted a"]
+    assert f"it may not be promoted on n3 (constraint {name})" in told.text
+
+
+def test_a_replica_that_does_not_follow_and_a_master_without_a_place() -> None:
+    day = day_with("pair", "threshold 1")
+    day.behind["db:1"] = "-INFINITY"
+    day.rest()
+    day.fails = "start"
+    text = without_the_masters_node(day)["resource-unpromoted a"].text
+    assert "db:1: its agent does not offer it for promotion" in text
+    assert "(it is behind). db:0: it is down: " in text
+    assert "`hamgr unstandby n1`" in text
+
+
+def test_a_ticket() -> None:
+    day = day_with("pair", "ticket: {ticket: t, resource: a, loss-policy: demote, role: Promoted}")
+    assert findings(day)["resource-unpromoted a"].text.endswith("(`hamgr ticket grant t`)")
+    assert why(day, "db").endswith("\nhamgr ticket grant t")
+
+
+def test_the_maintenance_of_the_replicas_node() -> None:
+    day = day_with("pair")
+    day.order("maintenance", node="n3", on=True)
+    text = without_the_masters_node(day)["resource-unpromoted a"].text
+    assert "db:1: its node is in maintenance: it is left as it is (`hamgr maintenance off n3`)" in text
+
+
+@pytest.mark.parametrize("name", ["a", "db", "disk"])
+def test_what_somebody_has_disabled_is_a_warning(name: str) -> None:
+    day = day_with("pair")
+    day.order("target-role", resource=name, role="Stopped")
+    told = findings(day)
+    assert {each.severity for each in told.values()} == {WARNING}
+    assert f"`hamgr enable {name}`" in told["resource-disabled a"].text
+
+
+@pytest.mark.parametrize(
+    "order",
+    [
+        {"kind": "standby", "node": "n2", "on": True, "anyway": True},
+        {"kind": "target-role", "resource": "a", "role": "Stopped"},
+    ],
+)
+def test_an_unmanaged_master_is_one_also_when_its_disk_is_to_leave(order: dict[str, str]) -> None:
+    day = day_with("pair")
+    day.order("managed", resource="db", on=False)
+    day.order(**order)
+    assert not [each.text for each in findings(day).values() if "nothing of a" in each.text]
+    assert day.masters() == [("db:0", "n2")]
+
+
+@pytest.mark.parametrize("base", ["pair", "group"])
+def test_nothing_is_critical_while_a_database_is_started_for_the_first_time(base: str) -> None:
+    day = SetDay(file_with(base))
+    desk = Desk(day)
+    told = {each.text for _ in day.steps() for each in desk.look().findings if each.severity == CRITICAL}
+    assert (told, day.where("svc")) == (set(), ["n2"])
+
+
+def test_what_is_managed_again_is_not_said_to_have_no_other_node() -> None:
+    day = day_with("group")
+    day.order("managed", resource="db", on=False)
+    day.rest()
+    desk = Desk(day)
+    assert [each.code for each in desk.look_ahead().findings] == ["resource-unmanaged"]
+    day.order("managed", resource="db", on=True)
+    assert desk.look().findings == ()
