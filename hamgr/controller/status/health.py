@@ -310,9 +310,9 @@ def _has_promoted(clone: ResourceStatus) -> bool:
     being restarted. A promotion that is under way may be refused."""
 
     def is_promoted(parts: list[ResourceStatus]) -> bool:
-        # An unmanaged database keeps the role when its disk is demoted.
-        deciding = [leaf for leaf in parts if not leaf.managed] or parts
-        has_role = all(leaf.role == "Promoted" and leaf.pending != "Promoting" for leaf in (*deciding, parts[-1]))
+        # A database that is left alone keeps the role when its disk is demoted, or no monitor says that it is not.
+        deciding = parts if parts[-1].managed else parts[-1:]
+        has_role = all(leaf.role == "Promoted" and leaf.pending != "Promoting" for leaf in deciding)
         return has_role and not any(map(is_down, parts))
 
     return any(map(is_promoted, _instances(clone)))
@@ -666,7 +666,9 @@ def nowhere(
         because = (
             f" ({error.task}: {error.reason})" if error is not None and error.reason and not candidate.unfit else ""
         )
-        why = " and ".join(dict.fromkeys(barriers)) or "nothing against it"
+        why = " and ".join(dict.fromkeys(barriers)) or (
+            "it is not allowed there" if candidate.score < 0 else "nothing against it"
+        )
         said.setdefault(f"{why}{because}", []).append(candidate.node)
         advice.update(dict.fromkeys(_advice(resource, candidate, found)))
     if not said:

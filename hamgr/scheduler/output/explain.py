@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 _BANS = frozenset(
     {
         "clone-max",
+        "clone-node-max",
         "failed-stop",
         "fatal-error",
         "hard-error",
@@ -36,7 +37,6 @@ _BANS = frozenset(
     }
 )
 _STEPS = _BANS | {
-    "clone-node-max",
     "location",
     "no-shuffle",
     "promotion-preference",

@@ -2,7 +2,7 @@
 
 At each rest, whatever orders are in force: an instance that could be promoted and may be means that there is a master,
 with its Service beside it; nothing was stopped or promoted more often than things have happened since the last rest;
-and what has happened to something else has cost no master its role.
+what has happened to something else has cost no master its role; and the status says what is so, and why.
 What counts as too often is a rule of thumb: read the story of a seed that fails before believing it.
 """
 
@@ -17,6 +17,7 @@ from random import Random
 
 import pytest
 from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
 from fixtures.leader_world import NODES
 from fixtures.long import long_after
 
@@ -27,6 +28,7 @@ COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
+EXCUSES = ("`hamgr why a` says why", "the scheduler is being asked", "nothing against it")
 
 
 def some_features(chance: Random) -> list[str]:
@@ -191,6 +193,21 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
     return found
 
 
+def untruths(day: SetDay, undo: dict[str, object]) -> list[str]:
+    """Of the status at a rest."""
+    findings, master = Desk(day).look().findings, day.masters()
+    found = [each.text for each in findings if any(excuse in each.text for excuse in EXCUSES)]
+    found += [each.text for each in findings if master and each.text.startswith("nothing of a is promoted")]
+    is_watched = not any(key.startswith("alone n") for key in undo)  # else only a watch of pods tells
+    if (
+        is_watched
+        and not (master and day.where("svc"))
+        and not any(each.code.startswith("resource-") for each in findings)
+    ):
+        found.append("the status does not tell of the outage")
+    return found
+
+
 @pytest.mark.parametrize("seed", long_after(12, range(FIRST, FIRST + COUNT)))
 def test_a_master_serves_whenever_one_may(seed: int) -> None:
     chance, delays = Random(seed), Random(f"delays {seed}")
@@ -211,7 +228,7 @@ def test_a_master_serves_whenever_one_may(seed: int) -> None:
             day.trace.append("(the slow ones end)")
             day.slow_ops.clear()
         day.rest()
-        found = complaints(day, features, undo, since, before)
+        found = complaints(day, features, undo, since, before) + untruths(day, undo)
         assert not found, "\n".join((*found, *features, *day.trace))
         since, before = len(day.trace), day.masters()
 

@@ -102,10 +102,11 @@ def test_what_somebody_has_disabled_is_a_warning(name: str) -> None:
     "order",
     [
         {"kind": "standby", "node": "n2", "on": True, "anyway": True},
+        {"kind": "maintenance", "node": "n2", "on": True},
         {"kind": "target-role", "resource": "a", "role": "Stopped"},
     ],
 )
-def test_an_unmanaged_master_is_one_also_when_its_disk_is_to_leave(order: dict[str, str]) -> None:
+def test_a_master_that_is_left_alone_is_one_whatever_becomes_of_its_disk(order: dict[str, str]) -> None:
     day = day_with("pair")
     day.order("managed", resource="db", on=False)
     day.order(**order)
