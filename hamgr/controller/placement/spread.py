@@ -3,7 +3,7 @@
 Instances with disks of their own belong on different nodes, or one crash takes several copies of the data. But while
 nodes are down, the disk of a lost instance may be the one with the most recent data, and has to be brought up beside
 another. So clone-node-max follows the nodes that there are; when they come back, the instances part again.
-Nor do they change places: see `NO_SHUFFLE`.
+Nor do they change places (see `NO_SHUFFLE`), or take the role in turns for a preference that cannot be met.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resour
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.transition.ties import circular_preferences
 from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
 
 
@@ -28,10 +29,12 @@ def spread(cib: Cib) -> Cib:
         return cib
     usable = _usable(cib)
     barred = _barred(cib)
+    void = circular_preferences(cib, {part.id for clone in sets.values() for part in tree(clone)})
+    kept = (one for one in cib.constraints if one not in void) if void else cib.constraints
     return replace(
         cib,
         resources=tuple(_spread(sets[top.id], cib, usable, barred) if top.id in sets else top for top in cib.resources),
-        constraints=(*cib.constraints, *(one for clone in sets.values() for one in _first_places(clone, cib))),
+        constraints=(*kept, *(one for clone in sets.values() for one in _first_places(clone, cib))),
     )
 
 

@@ -12,8 +12,8 @@ from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Ticket, TicketConstraint
-from hamgr.cib.roles import UNPROMOTED
+from hamgr.cib.model import Cib, Colocation, Ticket, TicketConstraint
+from hamgr.cib.roles import PROMOTED, UNPROMOTED
 from hamgr.controller.present import present
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
@@ -130,8 +130,8 @@ class Orders:
                 raise Refusal(f"{text}: try again when that pod has ended; {advice}", Exit.UNAVAILABLE)
 
     def refuse_to_part_from_unmanaged(self, wanted: Overrides, advice: str) -> None:
-        """Raises Refusal where something unmanaged would stay as it is, and what it needs, or what needs it, would be
-        stopped or taken from its node."""
+        """Raises Refusal where something unmanaged would stay on its node, and what belongs with it there would be
+        stopped, moved or demoted."""
         cib, now = self._cib(), int(self._now())
         leaves = (leaf for top in present(cib, now).resources for leaf in top.leaves())
         alone = [leaf for leaf in leaves if leaf.running_on and not (leaf.managed or leaf.blocked or leaf.orphan)]
@@ -140,13 +140,11 @@ class Orders:
         without, after = foresee(cib, now).places, foresee(self._cib(overrides=wanted), now).places
         for leaf in alone:
             name, node = base_of(leaf.id), leaf.running_on[0].name
-            its_own = {base_of(each.id) for each in leaf.top().leaves()}
-            others = set()
-            for other in in_line_with(cib, [name]):
-                was, will = roles_of(without, [other]), roles_of(after, [other])
-                if (was and not will) or (other in its_own and node in was and node not in will):
-                    others.add(other)
-            if others:
+            roles = {
+                other: (roles_of(without, [other]).get(node), roles_of(after, [other]).get(node))
+                for other in in_line_with(cib, [name], (Colocation,))
+            }
+            if others := [other for other, (was, will) in roles.items() if was and will not in (was, PROMOTED)]:
                 text = f"{name} is not managed and would stay on {node}, without {', '.join(sorted(others))}"
                 first = f"have it managed first (`hamgr why {name}`)"
                 raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)

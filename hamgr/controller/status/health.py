@@ -305,13 +305,22 @@ def _instances(clone: ResourceStatus) -> list[list[ResourceStatus]]:
     return list(found.values())
 
 
+def _database(parts: list[ResourceStatus]) -> ResourceStatus:
+    """The member of an instance that its role is about."""
+    return next((leaf for leaf in parts if leaf.agent == _REPLICATED), parts[-1])
+
+
+def _runs_at_all(clone: ResourceStatus) -> bool:
+    return not all(is_down(_database(parts)) for parts in _instances(clone))
+
+
 def _has_promoted(clone: ResourceStatus) -> bool:
     """Whether an instance is promoted, and all of it runs: its disk has that role as well, also while its database is
     being restarted. A promotion that is under way may be refused."""
 
     def is_promoted(parts: list[ResourceStatus]) -> bool:
         # A database that is left alone keeps the role when its disk is demoted, or no monitor says that it is not.
-        deciding = parts if parts[-1].managed else parts[-1:]
+        deciding = parts if _database(parts).managed else [_database(parts)]
         has_role = all(leaf.role == "Promoted" and leaf.pending != "Promoting" for leaf in deciding)
         return has_role and not any(map(is_down, parts))
 
@@ -324,7 +333,7 @@ def _of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> 
         yield _being_probed(resource)
     elif down:
         yield _down(resource, down, doc, insight)
-    elif resource.promotable and not _has_promoted(resource):
+    if resource.promotable and _runs_at_all(resource) and not _has_promoted(resource):
         yield _unpromoted(resource, doc, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
@@ -429,7 +438,7 @@ def _asked_for(top: ResourceStatus, leaf: ResourceStatus, account: Account | Non
     if _circumstance(account, "stop-all-resources"):
         return "stop-all-resources is set in the cluster file"
     if top.disabled or leaf.disabled:
-        name = top.id if top.disabled else base_of(leaf.id)
+        name = base_of(top.id if top.disabled else leaf.id)
         return f"{name} is disabled; `hamgr enable {name}`, or its target-role in the cluster file, lets it run"
     return ""
 
@@ -442,7 +451,9 @@ def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insigh
     needed = {name for leaf in down if leaf.id in insight.accounts for name in _needed_by(insight.accounts[leaf.id])}
     parts = ((top, part) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)
     off = (
-        base_of(part.id) for top, part in parts if base_of(part.id) in needed or (top.promotable and top.id in needed)
+        base_of(part.id)
+        for top, part in parts
+        if base_of(part.id) in needed or (top.id in needed and top.promotable and not _runs_at_all(top))
     )
     return next((f"it goes with {name}, which is disabled" for name in off), "")
 
@@ -548,25 +559,27 @@ def _unpromoted(top: ResourceStatus, doc: StatusDoc, insight: Insight) -> Findin
 
 
 def _why_unpromoted(top: ResourceStatus, doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
-    """Instance by instance, each by the name of its last member; those that run come first."""
+    """Instance by instance, each by the name of its database; those that run come first."""
     said: dict[str, list[str]] = {}
     for parts in sorted(_instances(top), key=lambda parts: any(map(is_down, parts))):
         if all(part.id in accounts for part in parts) and (why := _why_not_promoted(parts, doc, accounts)):
-            said.setdefault(why, []).append(parts[-1].id)
+            said.setdefault(why, []).append(_database(parts).id)
     return ". ".join(f"{', '.join(names)}: {why}" for why, names in said.items()) or f"`hamgr why {top.id}` says why"
 
 
 def _why_not_promoted(parts: list[ResourceStatus], doc: StatusDoc, accounts: Mapping[str, Account]) -> str:
+    database = _database(parts)
     if held := next(filter(None, (_why_held(accounts[part.id]) for part in parts)), ""):
         return held
     if down := next(filter(is_down, parts), None):
-        return f"it is down: {_why_down(down, accounts[down.id], doc)}"
-    for reason in accounts[parts[-1].id].unpromotable[-1:]:
+        why = _asked_for(down, down, accounts[down.id]) or _why_down(down, accounts[down.id], doc)
+        return f"{'it' if is_down(database) else base_of(down.id)} is down: {why}"
+    for reason in accounts[database.id].unpromotable[-1:]:
         constraint = str(reason.data.get("constraint", ""))
         if constraint.startswith("cli-"):
-            banned = next((ban.resource for ban in doc.bans if ban.constraint == constraint), base_of(parts[-1].id))
+            banned = next((ban.resource for ban in doc.bans if ban.constraint == constraint), base_of(database.id))
             return f"the role was banned from {reason.node} (`hamgr clear {banned}`)"
-        said = f" ({parts[-1].note})" if parts[-1].note and not constraint else ""
+        said = f" ({database.note})" if database.note and not constraint else ""
         return f"{_clause(sentences.circumstance(reason))}{said}"
     return ""
 

@@ -25,17 +25,40 @@ def bound_to(cib: Cib, names: Iterable[str], by: tuple[type, ...] = (Colocation,
     return _names(cib, with_what_waits(both_ways, _places(names, tops)))
 
 
-def in_line_with(cib: Cib, names: Iterable[str], *, optional: bool = False) -> set[str]:
-    """These resources, what they need, and what needs them. optional: orders of that kind count as needs.
+def in_line_with(
+    cib: Cib, names: Iterable[str], by: tuple[type, ...] = (Colocation, Order), *, optional: bool = False
+) -> set[str]:
+    """These resources, what they need by these kinds of constraints, and what needs them. optional: orders of that
+    kind count as needs.
 
     Not what only needs the same, or is needed by the same; nor what prefers their company, or shuns it; nor what comes
     before them by an order that is not symmetrical.
     """
     tops = _tops(cib)
-    places, needs = _places(names, tops), [each for each in cib.constraints if _is_need(each, optional=optional)]
+    places = _places(names, tops)
+    needs = [each for each in cib.constraints if isinstance(each, by) and _is_need(each, optional=optional)]
     both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
     waiting = with_what_waits(list(_ties(needs, tops)), places)
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
+
+
+def circular_preferences(cib: Cib, names: Collection[str]) -> list[Colocation]:
+    """The finite colocations of these resources with something that is placed after what has to follow them, or to
+    shun them: that would be placed first, and they would go after it."""
+    colocations = [each for each in cib.constraints if isinstance(each, Colocation)]
+    preferences = [each for each in colocations if each.rsc in names and abs(each.score) < INFINITY]
+    if not preferences:
+        return []
+    tops = _tops(cib)
+    ties, firm = list(_ties(colocations, tops)), list(_ties((c for c in colocations if abs(c.score) >= INFINITY), tops))
+
+    def is_circular(preference: Colocation) -> bool:
+        own = _places([preference.rsc], tops)
+        onward = [(primary, dependent) for primary, dependent in ties if dependent not in own]
+        before = with_what_precedes(onward, _places([preference.with_rsc], tops))
+        return any(primary in own and dependent in before - own for primary, dependent in firm)
+
+    return list(filter(is_circular, preferences))
 
 
 def _is_need(constraint: object, *, optional: bool) -> bool:

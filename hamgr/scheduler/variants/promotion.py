@@ -197,10 +197,9 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
         else:
             _follow_primary(work, clone, constraint, placed)
     for constraint in colocation_scores.with_dependents(clone):
-        has_a_say = colocation_scores.has_influence(constraint) and not instance_assignment.is_preference(
-            clone, constraint
-        )
-        if constraint.primary_role == PROMOTED and has_a_say:
+        if instance_assignment.is_preference(clone, constraint):
+            continue
+        if constraint.primary_role == PROMOTED and colocation_scores.has_influence(constraint):
             colocation_scores.add_dependent_scores(work, clone, constraint, positive=True)
     if clone.placing.tickets:
         from hamgr.scheduler.constraints import tickets
@@ -241,7 +240,7 @@ def _add_bonus(clone: Resource, preference: Colocation) -> None:
     """Raise the nodes that meet a preference of the role by its score.
 
     With Pacemaker the others are lowered, which can take the role from all instances, and the stickiness of a group
-    counts in full. A replicated set does not go without a master for a preference, nor take a replica that is behind.
+    counts in full. A replicated set does not go without a master for a preference.
     """
     primary, role = preference.primary, preference.primary_role
     holders = parts.instances(primary) if primary.is_clone() or primary.bundle is not None else [primary]

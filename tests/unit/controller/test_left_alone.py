@@ -57,6 +57,23 @@ def test_nor_does_a_ban(base: str) -> None:
         day.order("ban", resource="a", node="n2")
 
 
+@pytest.mark.parametrize("order", [{"kind": "standby", "on": True}, {"kind": "ban", "resource": "a"}])
+def test_the_master_does_not_leave_an_unmanaged_service(order: dict[str, Any]) -> None:
+    day = day_with("pair")
+    day.order("managed", resource="svc", on=False)
+    with pytest.raises(Refusal, match="svc is not managed and would stay on n2, without db, disk"):
+        day.order(node="n2", **order)
+
+
+def test_the_maintenance_of_one_node_does_not_keep_another_from_standby() -> None:
+    only_on_n1 = (f"location: {{resource: app, node: {node}, score: -INFINITY}}" for node in ("n2", "n3"))
+    day = day_with("pair", "app", "order: {first: a, then: app}", *only_on_n1)
+    day.order("maintenance", node="n3", on=True)
+    day.order("standby", node="n1", on=True)
+    day.rest()
+    assert day.trace == ["stop app@n1"]
+
+
 def test_nor_does_the_standby_of_a_node_with_what_the_set_is_ordered_after() -> None:
     day = day_with("pair", "app", "order: {first: app, then: a}", "location: {resource: app, node: n1, score: 5000}")
     day.order("managed", resource="db", on=False)

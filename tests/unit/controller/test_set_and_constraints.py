@@ -305,3 +305,23 @@ def test_a_set_comes_to_rest_whose_role_likes_what_dislikes_the_set() -> None:
     shuns_replicas = "colocation: {resource: app, with: a, with-role: Unpromoted, score: -INFINITY}"
     dislikes = "colocation: {resource: b, with: a, score: -100}"
     assert day_with("pair", "app", "second group", role_with_b(200), dislikes, shuns_replicas).masters()
+
+
+@pytest.mark.parametrize(
+    "circle",
+    [
+        (
+            "app",
+            "colocation: {resource: a, role: Promoted, with: app, score: -5000}",
+            "colocation: {resource: app, with: svc}",
+        ),
+        (
+            "second set",
+            "colocation: {resource: a, role: Promoted, with: b, with-role: Promoted, score: -5000}",
+            "colocation: {resource: b, role: Promoted, with: svc, score: 5000}",
+        ),
+    ],
+)
+def test_the_role_does_not_flee_from_what_follows_it(circle: tuple[str, ...]) -> None:
+    day = day_with("pair", *circle, standby=("n2",))
+    assert [node for _, node in day.masters()] == day.where("svc") != []

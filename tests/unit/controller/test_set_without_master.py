@@ -130,3 +130,11 @@ def test_what_is_managed_again_is_not_said_to_have_no_other_node() -> None:
     assert [each.code for each in desk.look_ahead().findings] == ["resource-unmanaged"]
     day.order("managed", resource="db", on=True)
     assert desk.look().findings == ()
+
+
+def test_a_disabled_member_after_the_database_costs_the_master_and_is_critical() -> None:
+    day = day_with("pair", "exporter")
+    day.order("target-role", resource="exp", role="Stopped")
+    told = findings(day)
+    assert (told["resource-unpromoted a"].severity, told["resource-down svc"].severity) == (CRITICAL, CRITICAL)
+    assert "db:0, db:1: exp is down: exp is disabled; `hamgr enable exp`" in told["resource-unpromoted a"].text
