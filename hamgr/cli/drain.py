@@ -27,18 +27,21 @@ from hamgr.store.store import Store
 @dataclass(frozen=True, slots=True)
 class Advice:
     """What emptying a node leads to. stranded: what would run nowhere then, and why on no other node.
-    foreign: the leader's warnings of others' pods there, which would keep a disk."""
+    foreign: the leader's warnings of others' pods there, which would keep a disk. staying: what is left alone there."""
 
     node: str
     happens: str
     seen: Foresight
     stranded: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     foreign: tuple[str, ...] = ()
+    staying: tuple[str, ...] = ()
 
     def text(self) -> str:
         """For people."""
-        told = self.happens or "  nothing: what is there serves elsewhere as well, or nothing is there"
-        lines = [f"To empty {self.node} means now:", told]
+        nothing = "nothing" if self.staying else "nothing: what is there serves elsewhere as well, or nothing is there"
+        lines = [f"To empty {self.node} means now:", self.happens or f"  {nothing}"]
+        if self.staying:
+            lines.append(f"{', '.join(self.staying)} would stay there, left alone: `hamgr why {self.staying[0]}`")
         for name, why in self.stranded.items():
             lines.append(f"{name} has no other place: " + "; ".join(f"{node}: {text}" for node, text in why.items()))
         return "\n".join((*lines, *self.foreign))
@@ -46,7 +49,8 @@ class Advice:
     def document(self) -> dict[str, object]:
         """For programs."""
         stranded = {name: dict(why) for name, why in self.stranded.items()}
-        return {"node": self.node, **plain(self.seen), "no-other-place": stranded, "foreign-pods": list(self.foreign)}
+        found = {"no-other-place": stranded, "foreign-pods": list(self.foreign), "staying": list(self.staying)}
+        return {"node": self.node, **plain(self.seen), **found}
 
 
 def advice(store: Store, node: str) -> Advice:
@@ -61,7 +65,9 @@ def advice(store: Store, node: str) -> Advice:
     nowhere = dict.fromkeys(whole.id for whole in wholes if whole is not None)
     others = [each.name for each in cib.nodes if each.name != node]
     stranded = {name: {other: live.obstacle(name, other, emptied) for other in others} for name in nowhere}
-    return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded, _foreign_pods(store, node))
+    stay = (whole_of(cib, name) for name in here if node in seen.places.get(name, {}))
+    staying = tuple(dict.fromkeys(whole.id for whole in stay if whole is not None))
+    return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded, _foreign_pods(store, node), staying)
 
 
 def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
@@ -80,7 +86,7 @@ def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
 def advise(ctx: click.Context, /, node: str, output: str) -> int:
     """Say what emptying NODE would do, for a drain, a reboot or an upgrade. Changes nothing.
 
-    Exit code 1: something would run nowhere, or somebody else's pod uses a disk there.
+    Exit code 1: something would run nowhere, or stay there, or somebody else's pod uses a disk there.
     """
     store = open_store(target(ctx))
     try:
@@ -89,10 +95,12 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
         store.close()
     if output != TEXT:
         click.echo(as_document(found.document(), output))
+    elif found.staying:
+        click.echo(found.text())
     else:
         when = " when that pod has ended" if found.foreign else " all the same" if found.stranded else ""
         click.echo(f"{found.text()}\nDo it{when}: hamgr drain {node}")
-    return Exit.ERROR if found.stranded or found.foreign else Exit.OK
+    return Exit.ERROR if found.stranded or found.foreign or found.staying else Exit.OK
 
 
 @click.command()
@@ -127,6 +135,9 @@ def drain(ctx: click.Context, /, node: str, yes: bool, anyway: bool, wait_s: flo
         found = advice(store, node)
         if output == TEXT:
             click.echo(found.text())
+        if found.staying and not anyway:
+            text = f"{node} would not be empty: {', '.join(found.staying)} would stay. Nothing was changed"
+            raise CommandError(f"{text}: `hamgr why {found.staying[0]}`; `--anyway` moves the rest", Exit.UNAVAILABLE)
         if found.stranded:
             confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Go on?", yes)
         ask_through(store, Standby(node=node, on=True, anyway=anyway))

@@ -36,7 +36,8 @@ _UNFIT = {
     "unclean": "bring {node} back, or see that it can be fenced: hamgr fence --dry-run {node}",
 }
 _CIRCUMSTANCES = {
-    "target-role": "hamgr enable {resource}",
+    "target-role": "hamgr enable {whole}",
+    "unmanaged": "hamgr manage {whole}",
     "maintenance-mode": "hamgr maintenance off",
     "blocked": "hamgr cleanup {resource}",
     "ticket": "hamgr ticket grant {ticket}",
@@ -76,7 +77,8 @@ def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:
         groups = ((account.within[0], account.within[-1]) for account in found if account.within)
         beside = ((each, whole) for group, whole in dict.fromkeys(groups) for each in accounts(work, group))
         told = [text for each, whole in beside for text in what_would_change(each, whole, node)]
-    return list(dict.fromkeys(told))
+    enabling = [text for text in told if text.startswith("hamgr enable")]  # until then no node makes a difference
+    return list(dict.fromkeys(enabling or told))
 
 
 def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Iterator[str]:
@@ -92,12 +94,11 @@ def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Itera
 def what_would_change(account: Account, resource: str, node: str = "") -> Iterator[str]:
     """Commands that would take away what keeps it off nodes, or off all of them."""
     for reason in account.circumstances:
-        if reason.code == "unmanaged":
-            yield f"hamgr manage {base_of(str(reason.data['whole']))}"
-        elif reason.code == "node-maintenance" and reason.node:
+        if reason.code == "node-maintenance" and reason.node:
             yield f"{reason.node}: {_UNFIT['maintenance'].format(node=reason.node)}"
         elif text := _CIRCUMSTANCES.get(reason.code):
-            yield text.format(resource=resource, ticket=reason.data.get("ticket"))
+            whole = base_of(str(reason.data.get("whole", resource)))
+            yield text.format(resource=resource, whole=whole, ticket=reason.data.get("ticket"))
     for reason in account.unpromotable:
         yield from _for_order(str(reason.data.get("constraint", "")), reason.node)
     for candidate in account.candidates:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hamgr.cib import history
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Group, Primitive, ResourceHistory
 from hamgr.controller.tree import tree
 from hamgr.executor.ocf import Ocf
@@ -40,3 +41,10 @@ def present(cib: Cib, now: int, only_on: str = "") -> WorkingSet:
     )
     resources = tuple(top for top in cib.resources if top.id not in left_out)
     return unpack(replace(cib, resources=resources, node_states=states), now)
+
+
+def unmanaged(cib: Cib, now: int) -> list[tuple[str, str]]:
+    """The primitives that run and are left alone by somebody's wish: each by its configured id, with its node."""
+    leaves = (leaf for top in present(cib, now).resources for leaf in top.leaves())
+    alone = (leaf for leaf in leaves if not (leaf.managed or leaf.blocked or leaf.orphan))
+    return [(base_of(leaf.id), node.name) for leaf in alone for node in leaf.running_on]

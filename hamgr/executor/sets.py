@@ -169,6 +169,11 @@ def is_kept_out(instance: str, attributes: Mapping[str, str]) -> bool:
     return attributes.get(f"{STATE}{instance}", "").startswith("kept out")
 
 
+def has_stopped_following(instance: str, attributes: Mapping[str, str]) -> bool:
+    """The same for "replication stopped", which it does at an error."""
+    return attributes.get(f"{STATE}{instance}", "").startswith("replication stopped")
+
+
 def _score(instance: str, attributes: Mapping[str, str]) -> int:
     (name,) = promotion_score(instance, None)
     return parse(attributes.get(name))

@@ -437,6 +437,8 @@ class RequestHandlers:
                 "for a while use `hamgr maintenance on`, to be without fencing set fencing-enabled: false there",
                 Exit.ERROR,
             )
+        if role is None:
+            self._orders.refuse_to_enable_in_vain(resource)
         overrides = self._cluster_state.overrides.resource_meta(resource, "target-role", role)
         self._orders.take(order.kind, by, overrides, name=f"resource/{resource}/target-role")
         return api.Done()

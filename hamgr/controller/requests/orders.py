@@ -13,14 +13,16 @@ from hamgr.api.names import unknown
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Ticket, TicketConstraint
-from hamgr.cib.roles import PROMOTED, UNPROMOTED
-from hamgr.controller.present import present
+from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
+from hamgr.controller.present import unmanaged
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.foresight import foresee, obstacle, parts, places, roles_of, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
 from hamgr.controller.transition.ties import in_line_with
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.output.explain import accounts
 
 _KEPT_BY_HAMGR = ("fail-count-", "last-failure-", "parked-", "restart-", "shutdown", "terminate")
 _VERBS = {"standby": "hamgr standby NODE", "maintenance": "hamgr maintenance on NODE"}
@@ -62,6 +64,7 @@ class Orders:
         until = self._until(order.lifetime_s)
         wanted = self._cluster_state.overrides.prefer(order.resource, order.node, order.role, until)
         if not order.anyway:
+            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` moves it all the same")
             cib, now = self._cib(overrides=wanted), int(self._now())
             if why := obstacle(cib, order.resource, order.node, order.role, now):
                 text = f"{order.resource} would not get to {order.node}: {why}. Nothing was changed; `hamgr why "
@@ -69,7 +72,6 @@ class Orders:
                 raise Refusal(text, Exit.ERROR)
             self._refuse_before_fences(order.resource, "`--anyway` moves it all the same")
             self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
-            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` moves it all the same")
         name = f"cli-prefer-{order.resource}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -133,13 +135,10 @@ class Orders:
         """Raises Refusal where something unmanaged would stay on its node, and what belongs with it there would be
         stopped, moved or demoted."""
         cib, now = self._cib(), int(self._now())
-        leaves = (leaf for top in present(cib, now).resources for leaf in top.leaves())
-        alone = [leaf for leaf in leaves if leaf.running_on and not (leaf.managed or leaf.blocked or leaf.orphan)]
-        if not alone:
+        if not (alone := unmanaged(cib, now)):
             return
         without, after = foresee(cib, now).places, foresee(self._cib(overrides=wanted), now).places
-        for leaf in alone:
-            name, node = base_of(leaf.id), leaf.running_on[0].name
+        for name, node in alone:
             roles = {
                 other: (roles_of(without, [other]).get(node), roles_of(after, [other]).get(node))
                 for other in in_line_with(cib, [name], (Colocation,))
@@ -148,6 +147,17 @@ class Orders:
                 text = f"{name} is not managed and would stay on {node}, without {', '.join(sorted(others))}"
                 first = f"have it managed first (`hamgr why {name}`)"
                 raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)
+
+    def refuse_to_enable_in_vain(self, resource: str) -> None:
+        """Raises Refusal where it is disabled by another name, a member's say, or by the cluster file."""
+        if "target-role" in self._cluster_state.overrides.resources.get(resource, {}):
+            return
+        found = accounts(run(self._cib(), int(self._now()), explain=True), resource)
+        limits = (each.data for account in found for each in account.circumstances if each.code == "target-role")
+        for name in (base_of(str(limit["whole"])) for limit in limits if limit["role"] == STOPPED):
+            is_ordered = "target-role" in self._cluster_state.overrides.resources.get(name, {})
+            advice = f"`hamgr enable {name}`" if is_ordered else "take its target-role out of the cluster file"
+            raise Refusal(f"{name} is disabled, and would stay so. Nothing was changed: {advice}", Exit.ERROR)
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)

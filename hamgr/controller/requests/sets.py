@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -17,7 +17,7 @@ from hamgr.controller.state.foresight import places
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import ALONE, PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 
@@ -217,6 +217,7 @@ def refuse_if_writes_would_wait(parts: Parts, node: str, resource: str = "") -> 
         peers = parts.peers.of(primitive)
         _refuse_while_untended(peers, node)
         _refuse_while_heirs_start(peers, node, starting)
+        _refuse_while_unwatched(peers, node, parts.cluster.in_maintenance)
 
 
 def _refuse_while_untended(peers: Sequence[Peer], node: str) -> None:
@@ -237,6 +238,20 @@ def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collec
         text = f"writes would wait until {master.instance} is started elsewhere: {coming[0]} is being started, and"
         advice = "try again when it follows; `--anyway` stops the master all the same"
         raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
+
+
+def _refuse_while_unwatched(peers: Sequence[Peer], node: str, in_maintenance: Callable[[str], bool]) -> None:
+    """Only its monitor lets a master go on without its last replica, and maintenance has ended that."""
+    master = next((peer for peer in peers if peer.role == PROMOTED and peer.score > 0 and not peer.lost), None)
+    if master is None or not in_maintenance(master.node) or in_maintenance(node):
+        return
+    replicas = {peer.node for peer in peers if peer.role == UNPROMOTED and peer.score > 0 and not peer.lost}
+    if replicas == {node} and not master.attributes.get(f"{ALONE}{master.instance}"):
+        text = (
+            f"writes to {master.instance} would wait for the replica on {node}, since {master.node} is in maintenance"
+        )
+        advice = f"`hamgr maintenance off {master.node}` first; `--anyway` stops it all the same"
+        raise Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
 
 def _untended(peers: Sequence[Peer]) -> Peer | None:

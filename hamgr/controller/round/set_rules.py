@@ -8,11 +8,14 @@ from collections.abc import Callable, Collection
 import structlog
 
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib
+from hamgr.cib.model import Cib, Colocation
 from hamgr.controller.parts import Parts
+from hamgr.controller.present import unmanaged
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.staying import no_second_master, staying, to_a_replica
+from hamgr.controller.transition.ties import in_line_with
+from hamgr.executor.sets import Peer
 from hamgr.scheduler.transition import Transition
 
 log = structlog.get_logger(__name__)
@@ -36,8 +39,10 @@ class SetRules:
         ordered = {order.resource for order in self._cluster_state.overrides.orders if order.name == "switchover"}
         resting = self._refusals.resting - ordered
         self._refusals.want(base_of(action.resource) for action in transition.actions if action.task == "demote")
-        left_alone = self._cluster.in_maintenance
-        told, chosen, why = in_turn(cib, transition, configured, peers_of, self._schedule, refused, resting, left_alone)
+        left_alone = self._cluster.in_maintenance, self._unmanaged_with
+        told, chosen, why = in_turn(
+            cib, transition, configured, peers_of, self._schedule, refused, resting, *left_alone
+        )
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = [peers_of(name) for name in sorted(promoted) if configured.unique.get(name)]
@@ -51,6 +56,12 @@ class SetRules:
             self._transitions.waiting_restarts = why
             log.info("restarts_wait", why=why)
         return chosen
+
+    def _unmanaged_with(self, peer: Peer) -> str:
+        cib = self._cluster.cib()
+        here = [name for name, node in unmanaged(cib, int(self._parts.now())) if node == peer.node]
+        together = in_line_with(cib, [base_of(peer.instance)], (Colocation,)) if here else ()
+        return next((name for name in here if name in together), "")
 
     def _staying(
         self, cib: Cib, transition: Transition, resting: Collection[str]

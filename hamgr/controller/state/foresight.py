@@ -14,13 +14,14 @@ from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
 from hamgr.controller.state.overrides import Override, Overrides
 from hamgr.controller.transition.decisions import facts
+from hamgr.controller.transition.staying import scored
 from hamgr.controller.tree import tree
 from hamgr.scheduler import schedule
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Candidate, accounts
 from hamgr.scheduler.simulator import execute, view
-from hamgr.scheduler.transition import SummaryLine
+from hamgr.scheduler.transition import SummaryLine, Transition
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,8 +52,19 @@ def foresee(cib: Cib, now: int) -> Foresight:
     told = [facts(line, cib) for line in transition.summary]
     interrupted = dict.fromkeys(str(one["whole"]) for one in told if "whole" in one and interrupts(one))
     return Foresight(
-        transition.summary, places(execute(cib, transition, now).cib, now), tuple(interrupted), tuple(told)
+        transition.summary, places(_in_the_end(cib, transition, now), now), tuple(interrupted), tuple(told)
     )
+
+
+def _in_the_end(cib: Cib, transition: Transition, now: int) -> Cib:
+    """A master that is moved with its disk gets its promotion score once it runs, and only then its role."""
+    paper = execute(cib, transition, now).cib
+    promoted = {base_of(line.resource) for line in transition.summary if line.next_role == PROMOTED}
+    left = (line for line in transition.summary if line.role == PROMOTED and base_of(line.resource) not in promoted)
+    if moved := [(line.resource, line.dest) for line in left if line.action == "move"]:
+        paper = scored(paper, moved, 1)
+        paper = execute(paper, schedule(paper, now), now).cib
+    return paper
 
 
 def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:
@@ -68,7 +80,12 @@ def obstacle(cib: Cib, resource: str, node: str, role: str, now: int) -> str:
     there = places(execute(cib, schedule(cib, now), now).cib, now)
     if _is_on(roles_of(there, parts(cib, resource)), node, role):
         return ""
-    for account in accounts(run(cib, now, explain=True), resource):
+    found = accounts(run(cib, now, explain=True), resource)
+    here = [account for account in found if role and node in account.nodes]  # a role goes to the instance that is there
+    for account in here:
+        for reason in (*account.circumstances, *account.unpromotable):
+            return sentences.circumstance(reason).rstrip(".")
+    for account in here or found:
         if account.circumstances:
             return sentences.circumstance(account.circumstances[0]).rstrip(".")
         for candidate in account.candidates:

@@ -27,7 +27,17 @@ from hamgr.cib.model import Colocation, Constraint
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import AILING, ALONE, READS, UNPROBED, UNSAFE, UNTENDED, WRITES, is_kept_out
+from hamgr.executor.sets import (
+    AILING,
+    ALONE,
+    READS,
+    UNPROBED,
+    UNSAFE,
+    UNTENDED,
+    WRITES,
+    has_stopped_following,
+    is_kept_out,
+)
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate
@@ -241,7 +251,7 @@ def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
     for top, leaf in (pair for pair in leaves if pair[1].role in ("Promoted", "Unpromoted")):
         for node in (node for node in doc.nodes if node.name in leaf.nodes):
             if leaf.role == "Promoted":
-                if why := node.attributes.get(f"{WRITES}{leaf.id}", ""):
+                if why := node.attributes.get(f"{WRITES}{leaf.id}", "") or _waits_unwatched(top, leaf, node, doc):
                     text = f"writes to {leaf.id} on {node.name} wait: {why}"
                     yield Lasting(Finding("writes-wait", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 if why := node.attributes.get(f"{UNTENDED}{leaf.id}", ""):
@@ -261,7 +271,23 @@ def _of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
             if why != "yes":
                 text = f"{leaf.id} on {node.name} serves no reads: {why}"
                 after_s = 0.0 if is_kept_out(leaf.id, node.attributes) else REPLICA_S
+                # Without a master it may have the only copy of some rows.
+                if has_stopped_following(leaf.id, node.attributes) and _has_promoted(top):
+                    text, after_s = f"{text}; `hamgr reseed {leaf.id}` gives it a new copy of the data", 0.0
                 yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
+
+
+def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStatus, doc: StatusDoc) -> str:
+    """Why writes wait, of a master whose monitor does not run and so cannot say it; empty: they do not."""
+    if master.agent != _REPLICATED or not (node.maintenance or doc.maintenance):
+        return ""
+    others = [leaf for leaf in primitives(top) if leaf.agent == _REPLICATED and leaf is not master]
+    online = {each.name for each in doc.nodes if each.online}
+    serves = any(not (is_down(leaf) or leaf.failed) and online.issuperset(leaf.nodes) for leaf in others)
+    if serves or not others or node.attributes.get(f"{ALONE}{master.id}"):
+        return ""
+    command = "hamgr maintenance off" if doc.maintenance else f"hamgr maintenance off {node.name}"
+    return f"no replica runs, and in maintenance the master does not go on alone (`{command}`)"
 
 
 # --- resources -------------------------------------------------------------------------------------------------------
@@ -408,7 +434,7 @@ def _comes_next(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> bool:
 
 def _is_next(leaf: ResourceStatus, insight: Insight) -> bool:
     account = insight.accounts.get(leaf.id)
-    return insight.more_to_come and account is not None and any(not line.blocked for line in account.changes)
+    return insight.more_to_come and (account is None or any(not line.blocked for line in account.changes))
 
 
 def _awaited_promotion(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> str:
@@ -596,8 +622,12 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
     for node in dict.fromkeys(leaf.nodes[0] for leaf in leaves):
         here = [leaf for leaf in leaves if leaf.nodes == (node,)]
         root = next((leaf for leaf in here if not _depends(leaf, here, accounts)), here[0])
-        why = nowhere(root.id, accounts[root.id], (), bans, without=node)
-        text = f"{_named(top, here)} could not fail over: without {node} it would run nowhere; {why}"
+        account = accounts[root.id]
+        if account.next_node:
+            then = f"no instance would be promoted; `hamgr why {top.id}` names what keeps the role from the others"
+        else:
+            then = f"it would run nowhere; {nowhere(root.id, account, (), bans, without=node)}"
+        text = f"{_named(top, here)} could not fail over: without {node} {then}"
         yield Finding("no-failover", text, resource=top.id, node=node)
 
 

@@ -16,6 +16,7 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib
+from hamgr.cib.scores import INFINITY
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.spread import spread
@@ -86,14 +87,17 @@ def _alone_on(work: WorkingSet, node: str) -> list[str]:
 
 def _goes_on(work: WorkingSet, name: str) -> bool:
     """Whether a primitive will run somewhere, or, where it is a clone's, another one will be promoted. An instance with
-    data of its own gets its promotion score where it is started."""
+    data of its own gets its promotion score where it is started, unless the role is banned from there."""
     leaf = work.by_id.get(name)
     if leaf is None:
         return False
     top = leaf.top()
     if top.is_clone() and any(other.next_role == PROMOTED for other in top.leaves()):
         return True
-    return leaf.assigned_to is not None and (not top.is_clone() or top.settings.unique)
+    if leaf.assigned_to is None or not top.is_clone():
+        return leaf.assigned_to is not None
+    instance = next(child for child in top.children if leaf in child.leaves())
+    return top.settings.unique and instance.priority > -INFINITY
 
 
 class Outlook:

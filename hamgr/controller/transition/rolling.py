@@ -107,12 +107,13 @@ def in_turn(
     refused: Collection[str],
     resting: Collection[str],
     in_maintenance: Callable[[str], bool],
+    unmanaged_with: Callable[[Peer], str],
 ) -> tuple[Cib, Transition, tuple[str, ...]]:
     """What the scheduler is told, its transition with at most one restart of each set, and why others wait.
 
     schedule: asks the scheduler again. refused: of which sets an instance has refused to change its role.
     resting: of which the master has just refused to leave, and stays for now; it may need another one's restart.
-    in_maintenance: whether a node is.
+    in_maintenance: whether a node is. unmanaged_with: what has to be with an instance, and would not follow it.
     """
     by_clone: dict[str, set[int]] = defaultdict(set)
     ended: dict[str, set[int]] = defaultdict(set)
@@ -142,6 +143,7 @@ def in_turn(
         )
         for name, numbers in restarting.items()
     }
+    turns = {name: _unless_bound(one, peers[name], unmanaged_with) for name, one in turns.items()}
     told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     for name, one in turns.items():
         due = restarting[name] | ended[configured.clones[name]]
@@ -149,6 +151,14 @@ def in_turn(
             turns[name] = _without_heir(one, cib, peers[name], in_maintenance)
             told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     return told, chosen, tuple(one.why for one in turns.values() if one.why and one.kept)
+
+
+def _unless_bound(one: Turn, peers: Iterable[Peer], unmanaged_with: Callable[[Peer], str]) -> Turn:
+    """The master is not taken from an unmanaged Service: its clients would not be sent on."""
+    for master in (peer for peer in peers if peer.instance == one.leaves and peer.role == PROMOTED):
+        if name := unmanaged_with(master):
+            return Turn(one.kept, why=f"{one.leaves} is restarted once {name} is managed again")
+    return one
 
 
 def _hands_over(transition: Transition, peers: Collection[Peer], due: Collection[int]) -> bool:

@@ -169,7 +169,8 @@ def _circumstances(
         yield Reason("stop-all-resources", rsc.id)
     wanted = target_role(rsc)
     if wanted != UNKNOWN:
-        yield Reason("target-role", rsc.id, data={"role": ROLE_NAMES[wanted]})
+        whole = [part.id for part in (rsc, *around) if target_role(part) == wanted][-1]
+        yield Reason("target-role", rsc.id, data={"role": ROLE_NAMES[wanted], "whole": whole})
     if not work.quorum and options.quorum_policy != "ignore":
         yield Reason("no-quorum", rsc.id, data={"policy": options.quorum_policy})
     if rsc.recorded.pending_task and rsc.recorded.pending_node is not None:

@@ -6,8 +6,13 @@ from typing import Any
 
 import pytest
 from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
+from fixtures.leader_world import cluster_file
 
+from hamgr.api.status import CRITICAL
 from hamgr.cib import history
+from hamgr.cli import drain
+from hamgr.cli.live import Live
 from hamgr.cli.render.why import render
 from hamgr.cli.why import what_helps
 from hamgr.controller.requests.refusal import Refusal
@@ -173,3 +178,67 @@ def test_what_shuns_the_master_moves_no_replica() -> None:
     day.change("max: 3", "max: 2")
     day.rest()
     assert day.where("db:1") == before
+
+
+@pytest.mark.parametrize("how", ["restart", "template"])
+def test_a_restart_in_turn_does_not_take_the_master_from_an_unmanaged_service(how: str) -> None:
+    day = day_with("pair")
+    day.order("managed", resource="svc", on=False)
+    day.order("restart", resource="a") if how == "restart" else day.change("set/m", "set/mm")
+    day.rest()
+    assert day.trace == ["stop db:1@n3", "start db:1@n3"]
+    assert day.transitions.waiting_restarts == ("db:0 is restarted once svc is managed again",)
+    day.order("managed", resource="svc", on=True)
+    day.rest()
+    assert (day.masters(), day.where("svc"), day.trace[-1]) == ([("db:1", "n3")], ["n3"], "start db:0@n2")
+
+
+@pytest.mark.parametrize("order", [{"kind": "standby", "on": True}, {"kind": "ban", "resource": "a"}])
+def test_a_master_in_maintenance_keeps_its_last_replica(order: dict[str, Any]) -> None:
+    day = day_with("three")
+    day.order("maintenance", node="n2", on=True)
+    day.order(node="n1", **order)
+    day.rest()
+    with pytest.raises(Refusal, match="writes to db:0 would wait for the replica on n3"):
+        day.order(node="n3", **order)
+
+
+def test_it_is_critical_when_a_master_in_maintenance_has_no_replica() -> None:
+    day = day_with("pair")
+    day.order("maintenance", node="n2", on=True)
+    day.order("standby", node="n1", on=True)
+    desk = Desk(day)
+
+    def critical() -> list[str]:
+        day.rest()
+        return [each.text for each in desk.look(after_s=10).findings if each.severity == CRITICAL]
+
+    assert critical() == []
+    day.order("standby", node="n3", on=True, anyway=True)
+    (told,) = critical()
+    assert told.startswith("writes to db:0 on n2 wait: no replica runs")
+
+
+def advice_for(day: SetDay, node: str, monkeypatch: pytest.MonkeyPatch) -> drain.Advice:
+    live = Live({}, cluster_file(day.text, day.agents.specs()), day.cluster_state, "n1", int(day.time))
+    monkeypatch.setattr(drain, "read_live", lambda _: live)
+    return drain.advice({}, node)  # type: ignore[arg-type]
+
+
+def test_a_drain_tells_beforehand_what_would_stay(monkeypatch: pytest.MonkeyPatch) -> None:
+    day = day_with("pair")
+    assert advice_for(day, "n2", monkeypatch).staying == ()
+    day.order("maintenance", node="n2", on=True)
+    assert "a, svc would stay there" in advice_for(day, "n2", monkeypatch).text()
+
+
+def test_a_drain_knows_that_the_service_follows_a_master_that_moves_with_its_disk(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    day = day_with("pair")
+    day.behind["db:1"] = "-INFINITY"
+    day.rest()
+    assert advice_for(day, "n2", monkeypatch).stranded == {}
+    day.order("standby", node="n2", on=True)
+    day.rest()
+    assert day.where("svc") == ["n1"]

@@ -9,6 +9,7 @@ from fixtures.desk import Desk
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cli.render.why import render
 from hamgr.cli.why import what_helps
+from hamgr.controller.requests.refusal import Refusal
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -138,3 +139,46 @@ def test_a_disabled_member_after_the_database_costs_the_master_and_is_critical()
     told = findings(day)
     assert (told["resource-unpromoted a"].severity, told["resource-down svc"].severity) == (CRITICAL, CRITICAL)
     assert "db:0, db:1: exp is down: exp is disabled; `hamgr enable exp`" in told["resource-unpromoted a"].text
+
+
+def test_a_set_whose_role_is_banned_from_all_other_nodes_could_not_fail_over() -> None:
+    day = day_with("pair")
+    for node in ("n1", "n3"):
+        day.order("ban", resource="a", node=node, role="Promoted")
+    assert "without n2 no instance would be promoted" in findings(day)["no-failover a"].text
+    day.order("clear", resource="a", node="n1")
+    assert findings(day) == {}
+    day.lose("n2")
+    assert "resource-unpromoted a" not in findings(day)
+
+
+@pytest.mark.parametrize("disabled", ["a", "db", "disk"])
+def test_why_and_enable_name_what_was_disabled(disabled: str) -> None:
+    day = day_with("pair")
+    day.order("target-role", resource=disabled, role="Stopped")
+    day.rest()
+    assert what_helps(run(day.cluster.cib(), int(day.time), explain=True), "a") == [f"hamgr enable {disabled}"]
+    with pytest.raises(Refusal, match=f"{disabled} is disabled, and would stay so.*`hamgr enable {disabled}`"):
+        day.order("target-role", resource="db" if disabled == "a" else "a", role=None)
+
+
+def test_enable_says_where_the_cluster_file_has_the_last_word() -> None:
+    day = day_with("pair")
+    day.change("clone-max: 2", "clone-max: 2, target-role: Stopped")
+    with pytest.raises(Refusal, match="take its target-role out of the cluster file"):
+        day.order("target-role", resource="a", role=None)
+
+
+def test_what_is_new_is_not_critical_before_the_scheduler_has_been_asked_about_it() -> None:
+    day = day_with("pair")
+    desk = Desk(day)
+    desk.busy = []
+    day.change("constraints:", "  - {id: extra, agent: pod, params: {image: x}}\nconstraints:")
+    assert not {each.text for _ in day.steps() for each in desk.look().findings if each.severity == CRITICAL}
+
+
+def test_a_replica_whose_replication_has_stopped_is_a_warning_at_once() -> None:
+    day = day_with("pair")
+    day.say("db:1", state="replication stopped: error 1146", reads="its replication has stopped")
+    (finding,) = Desk(day).look().findings
+    assert finding.text.endswith("`hamgr reseed db:1` gives it a new copy of the data")
