@@ -10,11 +10,12 @@ import click
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Standby
 from hamgr.api.status import StatusDoc
+from hamgr.cib.model import Primitive
 from hamgr.cli.completion import NODE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through, confirm
-from hamgr.cli.live import read_live
+from hamgr.cli.live import Live, read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
@@ -60,7 +61,7 @@ def advice(store: Store, node: str) -> Advice:
     cib = live.cib()
     emptied = live.overrides.node_attribute(node, "standby", "on")
     seen = live.foresee(overrides=emptied)
-    here = [name for name, nodes in live.places().items() if node in nodes]
+    here = _on(node, live)
     wholes = [whole_of(cib, name) for name in here if not seen.places.get(name)]
     nowhere = dict.fromkeys(whole.id for whole in wholes if whole is not None)
     others = [each.name for each in cib.nodes if each.name != node]
@@ -68,6 +69,12 @@ def advice(store: Store, node: str) -> Advice:
     stay = (whole_of(cib, name) for name in here if node in seen.places.get(name, {}))
     staying = tuple(dict.fromkeys(whole.id for whole in stay if whole is not None))
     return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded, _foreign_pods(store, node), staying)
+
+
+def _on(node: str, live: Live) -> list[str]:
+    """The primitives that run there. Fence devices are on record somewhere, and run nowhere."""
+    devices = {one.id for one in live.cib().resources if isinstance(one, Primitive) and one.agent.standard == "stonith"}
+    return [name for name, nodes in live.places().items() if node in nodes and name not in devices]
 
 
 def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
@@ -142,7 +149,7 @@ def drain(ctx: click.Context, /, node: str, yes: bool, anyway: bool, wait_s: flo
             confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Go on?", yes)
         ask_through(store, Standby(node=node, on=True, anyway=anyway))
         until_rest(store, wait_s, with_starts=False)
-        left = [name for name, nodes in read_live(store).places().items() if node in nodes]
+        left = _on(node, read_live(store))
     finally:
         store.close()
     if output != TEXT:

@@ -77,8 +77,8 @@ def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:
         groups = ((account.within[0], account.within[-1]) for account in found if account.within)
         beside = ((each, whole) for group, whole in dict.fromkeys(groups) for each in accounts(work, group))
         told = [text for each, whole in beside for text in what_would_change(each, whole, node)]
-    enabling = [text for text in told if text.startswith("hamgr enable")]  # until then no node makes a difference
-    return list(dict.fromkeys(enabling or told))
+    is_disabled = any(text.startswith("hamgr enable") for text in told)  # to move the disks of a set is no help then
+    return list(dict.fromkeys(text for text in told if not (is_disabled and "hamgr ban" in text)))
 
 
 def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Iterator[str]:

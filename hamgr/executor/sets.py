@@ -155,7 +155,7 @@ class NoRecord:
 
 def promotion_score(instance: str, score: int | str | None) -> dict[str, str | None]:
     """The node attribute by which the scheduler chooses who is promoted: the highest score. Without one (None) an
-    instance is never promoted unless a location constraint says so; -INFINITY: never at all."""
+    instance is never promoted unless a location of INFINITY says so; -INFINITY: never at all."""
     return {f"master-{instance}": None if score is None else str(score)}
 
 

@@ -20,7 +20,7 @@ from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.foresight import foresee, obstacle, parts, places, roles_of, runs
 from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
-from hamgr.controller.transition.ties import in_line_with
+from hamgr.controller.transition.ties import in_line_with, with_master_of
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -139,12 +139,13 @@ class Orders:
             return
         without, after = foresee(cib, now).places, foresee(self._cib(overrides=wanted), now).places
         for name, node in alone:
-            roles = {
-                other: (roles_of(without, [other]).get(node), roles_of(after, [other]).get(node))
-                for other in in_line_with(cib, [name], (Colocation,))
-            }
-            if others := [other for other, (was, will) in roles.items() if was and will not in (was, PROMOTED)]:
-                text = f"{name} is not managed and would stay on {node}, without {', '.join(sorted(others))}"
+            others = []
+            for other in sorted(in_line_with(cib, [name], (Colocation,))):
+                was, will = roles_of(without, [other]).get(node), roles_of(after, [other]).get(node)
+                is_demoted = was == PROMOTED != will and name in with_master_of(cib, other)
+                others += [other] if is_demoted or (was and not will) else []
+            if others:
+                text = f"{name} is not managed and would stay on {node}, without {', '.join(others)}"
                 first = f"have it managed first (`hamgr why {name}`)"
                 raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)
 

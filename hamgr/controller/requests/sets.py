@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -12,12 +12,14 @@ from hamgr.cib.model import Clone, Primitive
 from hamgr.cib.records import replace
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.parts import Parts
+from hamgr.controller.present import unmanaged
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.foresight import places
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
+from hamgr.controller.transition.rolling import unwatched_master
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import ALONE, PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 
@@ -217,7 +219,7 @@ def refuse_if_writes_would_wait(parts: Parts, node: str, resource: str = "") -> 
         peers = parts.peers.of(primitive)
         _refuse_while_untended(peers, node)
         _refuse_while_heirs_start(peers, node, starting)
-        _refuse_while_unwatched(peers, node, parts.cluster.in_maintenance)
+        _refuse_while_unwatched(parts, peers, node)
 
 
 def _refuse_while_untended(peers: Sequence[Peer], node: str) -> None:
@@ -240,16 +242,13 @@ def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collec
         raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
 
-def _refuse_while_unwatched(peers: Sequence[Peer], node: str, in_maintenance: Callable[[str], bool]) -> None:
-    """Only its monitor lets a master go on without its last replica, and maintenance has ended that."""
-    master = next((peer for peer in peers if peer.role == PROMOTED and peer.score > 0 and not peer.lost), None)
-    if master is None or not in_maintenance(master.node) or in_maintenance(node):
+def _refuse_while_unwatched(parts: Parts, peers: Sequence[Peer], node: str) -> None:
+    """Raises Refusal where the replica on that node would be stopped, and a master in maintenance would wait for it."""
+    master, replicas = unwatched_master(peers, parts.cluster.in_maintenance)
+    if master is None or {peer.node for peer in replicas} != {node}:
         return
-    replicas = {peer.node for peer in peers if peer.role == UNPROMOTED and peer.score > 0 and not peer.lost}
-    if replicas == {node} and not master.attributes.get(f"{ALONE}{master.instance}"):
-        text = (
-            f"writes to {master.instance} would wait for the replica on {node}, since {master.node} is in maintenance"
-        )
+    if (base_of(master.instance), node) not in unmanaged(parts.cluster.cib(), int(parts.now())):
+        text = f"writes to {master.instance} would wait for the replica on {node}: {master.node} is in maintenance"
         advice = f"`hamgr maintenance off {master.node}` first; `--anyway` stops it all the same"
         raise Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 

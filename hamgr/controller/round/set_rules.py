@@ -8,13 +8,13 @@ from collections.abc import Callable, Collection
 import structlog
 
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Colocation
+from hamgr.cib.model import Cib
 from hamgr.controller.parts import Parts
 from hamgr.controller.present import unmanaged
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.rolling import in_turn
 from hamgr.controller.transition.staying import no_second_master, staying, to_a_replica
-from hamgr.controller.transition.ties import in_line_with
+from hamgr.controller.transition.ties import with_master_of
 from hamgr.executor.sets import Peer
 from hamgr.scheduler.transition import Transition
 
@@ -60,7 +60,7 @@ class SetRules:
     def _unmanaged_with(self, peer: Peer) -> str:
         cib = self._cluster.cib()
         here = [name for name, node in unmanaged(cib, int(self._parts.now())) if node == peer.node]
-        together = in_line_with(cib, [base_of(peer.instance)], (Colocation,)) if here else ()
+        together = with_master_of(cib, base_of(peer.instance)) if here else ()
         return next((name for name in here if name in together), "")
 
     def _staying(

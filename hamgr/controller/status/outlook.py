@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Container, Iterable
 from concurrent.futures import Future
 from dataclasses import replace
+from itertools import takewhile
+from operator import attrgetter
 from typing import Any
 
 import structlog
@@ -73,10 +75,11 @@ def _at_its_best(configuration: Cib) -> Cib:
 def _alone_on(work: WorkingSet, node: str) -> list[str]:
     """What is missed when a node is gone: the primitives that run there alone, of a clone what is promoted there.
 
-    Not what is left alone, if only in part: that is told of anyway, and the answer ends with the `unmanage`."""
+    Not what is left alone, or comes after that in a group: it is told of anyway, and may be managed again by now."""
     found = []
-    for top in (each for each in work.resources if all(leaf.managed for leaf in each.leaves())):
-        for leaf in top.leaves():
+    for top in work.resources:
+        groups = top.children if top.is_clone() else [top]
+        for leaf in (each for group in groups for each in takewhile(attrgetter("managed"), group.leaves())):
             there = [running.name for running in leaf.running_on] == [node]
             apart = leaf.settings.fence_device or leaf.orphan or leaf.in_bundle()
             counts = leaf.role == PROMOTED if top.is_clone() else not apart

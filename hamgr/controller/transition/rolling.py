@@ -20,7 +20,7 @@ from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.transition.staying import does
 from hamgr.controller.tree import Configured
-from hamgr.executor.sets import PROMOTED, READS, STOPPED, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import ALONE, PROMOTED, READS, STOPPED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -143,7 +143,9 @@ def in_turn(
         )
         for name, numbers in restarting.items()
     }
-    turns = {name: _unless_bound(one, peers[name], unmanaged_with) for name, one in turns.items()}
+    for name, one in turns.items():
+        due = restarting[name] - ended[configured.clones[name]]
+        turns[name] = _unless_awaited(_unless_bound(one, peers[name], unmanaged_with), peers[name], due, in_maintenance)
     told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     for name, one in turns.items():
         due = restarting[name] | ended[configured.clones[name]]
@@ -151,6 +153,26 @@ def in_turn(
             turns[name] = _without_heir(one, cib, peers[name], in_maintenance)
             told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     return told, chosen, tuple(one.why for one in turns.values() if one.why and one.kept)
+
+
+def unwatched_master(peers: Iterable[Peer], in_maintenance: Callable[[str], bool]) -> tuple[Peer | None, list[Peer]]:
+    """A master in maintenance, and the replicas of which it needs one: only its monitor lets it go on alone."""
+    able = [peer for peer in peers if peer.score > 0 and not peer.lost]
+    for master in (peer for peer in able if peer.role == PROMOTED and in_maintenance(peer.node)):
+        if not master.attributes.get(f"{ALONE}{master.instance}"):
+            return master, [peer for peer in able if peer.role == UNPROMOTED]
+    return None, []
+
+
+def _unless_awaited(
+    one: Turn, peers: Iterable[Peer], due: Collection[int], in_maintenance: Callable[[str], bool]
+) -> Turn:
+    """The last replica of such a master is not restarted. due: the numbers of those that are to be."""
+    master, replicas = unwatched_master(peers, in_maintenance)
+    if master is None or len(replicas) != 1 or replicas[0].number not in due:
+        return one
+    why = f"{replicas[0].instance} is restarted once the maintenance of {master.node} is over: writes would wait"
+    return Turn(one.kept | {replicas[0].number}, why=why)
 
 
 def _unless_bound(one: Turn, peers: Iterable[Peer], unmanaged_with: Callable[[Peer], str]) -> Turn:

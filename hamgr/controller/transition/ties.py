@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import pairwise, product
 
 from hamgr.cib.model import Cib, Colocation, Order, Primitive
+from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.transition.graph import with_what_precedes, with_what_waits
 from hamgr.controller.tree import tree
@@ -40,6 +41,16 @@ def in_line_with(
     both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
     waiting = with_what_waits(list(_ties(needs, tops)), places)
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
+
+
+def with_master_of(cib: Cib, name: str) -> set[str]:
+    """The set of that resource, and all that has to be where its promoted instance is."""
+    tops = _tops(cib)
+    own = _places([name], tops)
+    needs = [each for each in cib.constraints if isinstance(each, Colocation) and _is_need(each, optional=False)]
+    by_role = (each for each in needs if {each.with_rsc_role, *(one.role for one in each.sets)} & {PROMOTED, "Master"})
+    followers = {dependent for primary, dependent in _ties(by_role, tops) if primary in own}
+    return _names(cib, own | with_what_waits(list(_ties(needs, tops)), followers))
 
 
 def circular_preferences(cib: Cib, names: Collection[str]) -> list[Colocation]:

@@ -28,7 +28,7 @@ from hamgr.scheduler.state.parts import blocked, compatible, instances, number
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.variants import promotion
 from hamgr.scheduler.variants.instance_actions import create_pseudo_actions, summed_flags, update_ordered
-from hamgr.scheduler.variants.instance_assignment import compare_instances, distribute, sort_instances
+from hamgr.scheduler.variants.instance_assignment import compare_instances, distribute, draws_the_role, sort_instances
 
 
 class CloneMethods:
@@ -43,7 +43,7 @@ class CloneMethods:
         for constraint in colocation_scores.with_primaries(rsc):
             work.variants[constraint.primary.variant].assign(work, constraint.primary, preferred)
         for constraint in colocation_scores.with_dependents(rsc):
-            if colocation_scores.has_influence(constraint):
+            if colocation_scores.has_influence(constraint) and draws_the_role(rsc, constraint):
                 colocation_scores.add_dependent_scores(work, rsc, constraint, positive=True)
         sort_instances(rsc.children, lambda a, b: compare_instances(work, a, b))
         distribute(work, rsc, rsc.children, data.clone_max, data.clone_node_max)

@@ -219,6 +219,14 @@ def is_preference(clone: Resource, constraint: Colocation) -> bool:
     return abs(constraint.score) < INFINITY and is_true(clone.meta.get(NO_SHUFFLE))
 
 
+def draws_the_role(clone: Resource, constraint: Colocation) -> bool:
+    """Whether a dependent has a say in the clone's own scores, which rank instances for promotion. Of a replicated set
+    only one that has to be with the master: with Pacemaker, what is unmanaged beside a replica has that promoted."""
+    if not is_true(clone.meta.get(NO_SHUFFLE)):
+        return True
+    return constraint.primary_role == PROMOTED and not is_preference(clone, constraint)
+
+
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
     stays = is_true(clone.meta.get(NO_SHUFFLE)) and _may_stay(child) is not None

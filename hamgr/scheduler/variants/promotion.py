@@ -165,10 +165,12 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
             work.because("no-promotion-score", child, node)
     elif role in (UNPROMOTED, STOPPED):
         child.priority = -INFINITY
+    # With Pacemaker any preference stands in for a promotion score. Of a replicated set only an order does.
+    is_offered = child.priority >= 0 or not is_true(clone.meta.get(NO_SHUFFLE))
     for location in (*child.placing.locations, *clone.placing.locations):
         if location.role == PROMOTED:
             for other, score in location.nodes:
-                if other is node:
+                if other is node and (is_offered or not 0 < score < INFINITY):
                     child.priority = scores.add(child.priority, score)
                     if work.explain and score < 0 and child.priority < 0:
                         work.because("promotion-barred", child, node, constraint=location.id)
@@ -197,9 +199,8 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
         else:
             _follow_primary(work, clone, constraint, placed)
     for constraint in colocation_scores.with_dependents(clone):
-        if instance_assignment.is_preference(clone, constraint):
-            continue
-        if constraint.primary_role == PROMOTED and colocation_scores.has_influence(constraint):
+        has_a_say = constraint.primary_role == PROMOTED and instance_assignment.draws_the_role(clone, constraint)
+        if has_a_say and colocation_scores.has_influence(constraint):
             colocation_scores.add_dependent_scores(work, clone, constraint, positive=True)
     if clone.placing.tickets:
         from hamgr.scheduler.constraints import tickets

@@ -242,3 +242,78 @@ def test_a_drain_knows_that_the_service_follows_a_master_that_moves_with_its_dis
     day.order("standby", node="n2", on=True)
     day.rest()
     assert day.where("svc") == ["n1"]
+
+
+@pytest.mark.parametrize("maintenance", [{"node": "n1"}, {}])
+def test_a_fence_device_keeps_no_node_from_being_empty(
+    maintenance: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    day = day_with("pair")
+    day.order("maintenance", on=True, **maintenance)
+    assert advice_for(day, "n1", monkeypatch).staying == ()
+
+
+@pytest.mark.parametrize("role", ["", ", with-role: Unpromoted"])
+def test_what_is_unmanaged_beside_a_replica_does_not_draw_the_role(role: str) -> None:
+    day = day_with("pair", "app", f"colocation: {{resource: app, with: a{role}}}")
+    if day.where("app") != ["n3"]:
+        day.order("move", resource="app", node="n3", once=True)
+        day.rest()
+    day.order("managed", resource="app", on=False)
+    day.rest()
+    assert (day.where("app"), [line for line in day.trace if "db" in line]) == (["n3"], [])
+
+
+@pytest.mark.parametrize("order", [{"kind": "restart"}, {"kind": "ban", "node": "n2", "role": "Promoted"}])
+def test_what_needs_any_instance_does_not_hold_the_role(order: dict[str, str]) -> None:
+    day = day_with(
+        "pair", "app", "colocation: {resource: app, with: a}", "location: {resource: app, node: n2, score: 50}"
+    )
+    day.order("managed", resource="app", on=False)
+    day.order(resource="a", **order)
+    day.rest()
+    assert (day.where("app"), day.masters()) == (["n2"], [("db:1", "n3")])
+
+
+def test_a_restart_in_turn_leaves_a_master_in_maintenance_its_last_replica() -> None:
+    day = day_with("pair")
+    day.order("maintenance", node="n2", on=True)
+    day.order("restart", resource="a")
+    day.rest()
+    assert day.trace == []
+    day.order("maintenance", node="n2", on=False)
+    day.rest()
+    assert sorted(line for line in day.trace if line.startswith("start db")) == ["start db:0@n2", "start db:1@n3"]
+
+
+def test_a_standby_that_stops_no_replica_is_taken_beside_a_master_in_maintenance() -> None:
+    day = day_with("pair")
+    day.order("maintenance", node="n2", on=True)
+    day.order("maintenance", on=True)
+    day.order("standby", node="n3", on=True)
+    day.rest()
+    assert day.trace == []
+
+
+@pytest.mark.parametrize(
+    ("base", "order"),
+    [
+        ("group", {"kind": "managed", "resource": "svc", "on": False}),
+        ("pair", {"kind": "maintenance", "node": "n3", "on": True}),
+    ],
+)
+def test_what_is_left_alone_does_not_hide_that_the_database_has_no_other_node(base: str, order: dict[str, Any]) -> None:
+    day = day_with(base)
+    day.order(**order)
+    for node in ("n1", "n3"):
+        day.order("standby", node=node, on=True)
+    day.rest()
+    assert ("no-failover", "a") in {(each.code, each.resource) for each in Desk(day).look_ahead().findings}
+
+
+def test_why_has_advice_for_a_database_whose_service_is_disabled() -> None:
+    day = day_with("group")
+    day.order("ban", resource="a", node="n1")
+    day.order("target-role", resource="svc", role="Stopped")
+    told = what_helps(run(day.cluster.cib(), int(day.time), explain=True), "a")
+    assert {"hamgr enable svc", "n1: hamgr clear a n1"} <= set(told)

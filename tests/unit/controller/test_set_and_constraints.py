@@ -325,3 +325,9 @@ def test_a_set_comes_to_rest_whose_role_likes_what_dislikes_the_set() -> None:
 def test_the_role_does_not_flee_from_what_follows_it(circle: tuple[str, ...]) -> None:
     day = day_with("pair", *circle, standby=("n2",))
     assert [node for _, node in day.masters()] == day.where("svc") != []
+
+
+@pytest.mark.parametrize("node", ["n2", "n3"])
+def test_a_preference_promotes_no_instance_that_its_agent_does_not_offer(node: str) -> None:
+    day = SetDay(file_with("pair", prefers(node, 50, "a, role: Promoted")))
+    assert [line.partition("@")[0] for line in done(day, "promote")] == ["promote db:0"]

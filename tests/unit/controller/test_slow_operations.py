@@ -283,7 +283,7 @@ def test_the_master_serves_on_beside_an_instance_that_is_left_alone() -> None:
 
 
 def test_the_disk_of_a_replica_that_is_being_started_is_not_promoted_again_and_again() -> None:
-    """What goes with the set gives an instance without a score of its own the rank for a promotion."""
+    """With Pacemaker these give an instance without a score of its own the rank for a promotion."""
     places = (
         "location: {resource: app, node: n1, score: 50}",
         "location: {resource: a, role: Promoted, node: n2, score: 50}",
