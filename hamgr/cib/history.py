@@ -364,6 +364,8 @@ def _assumed_running(entry: ResourceHistory) -> ResourceHistory:
 
 def was_promoted(entry: ResourceHistory) -> bool:
     """Whether the last operation that says something of an instance's role says so."""
+    if _is_under_way(entry, ("start",)):  # that has taken the place of the stop after a master's failure
+        return False
     telling = [op for op in entry.ops if op.op_status == DONE and (op.operation, op.rc) in _PROMOTES | _DEMOTES]
     last = max(reversed(telling), key=lambda op: op.call_id, default=None)  # of equals the last one
     return last is not None and (last.operation, last.rc) in _PROMOTES

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
 from hamgr.cib.scores import INFINITY
@@ -20,7 +21,7 @@ from hamgr.controller.transition.putting_off import ASIDES, without
 from hamgr.controller.transition.staying import does, scored
 from hamgr.controller.transition.ties import in_line_with
 from hamgr.controller.tree import Configured, tree, whole_of
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.executor.sets import PROMOTED, Peer, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _OF_ROLES = ("promote", "promoted", "demote", "demoted")
@@ -48,9 +49,13 @@ def of_replicas(
 
 
 def as_not_promoted(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
-    """The state in which the replicas that are being stopped by these operations have no promotion score. The
-    scheduler takes them to run, and would have the set wait for their turn."""
-    return scored(cib, (_place(each) for each in operations if each.task == "stop"), -INFINITY)
+    """The state in which no replica can be promoted that these operations stop, or start without a promotion score.
+    The scheduler takes them to run, and would have the set wait for their turn, if only for a location."""
+
+    def has_score(action: GraphAction) -> bool:
+        return promotion_score(action.resource, None).keys() <= history.node_state(cib, action.node).attributes.keys()
+
+    return scored(cib, (_place(each) for each in operations if each.task == "stop" or not has_score(each)), -INFINITY)
 
 
 def holds_up_others(

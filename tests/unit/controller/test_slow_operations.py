@@ -444,3 +444,16 @@ def test_an_optional_order_of_two_stops_holds_from_one_transition_to_the_next(ba
     day.slow_ops.clear()
     day.rest()
     assert not day.truth
+
+
+@pytest.mark.parametrize(("base", "heir"), [("pair", "db:1"), ("three", "db:2")])
+@pytest.mark.parametrize("score", [0, "INFINITY"])
+def test_the_slow_restart_of_a_failed_master_holds_up_no_second_failover(base: str, heir: str, score: object) -> None:
+    """Its start hides its stop, and leaves on record only that it has failed as the master."""
+    day = day_with(base, f"location: {{resource: a, role: Promoted, node: n2, score: {score}}}")
+    day.sick.add(day.masters()[0])
+    day.hold("start db:0")
+    assert [peer.instance for peer in day.parts.peers.of("db") if peer.role == "Promoted"] == ["db:1"]
+    day.lose(day.masters()[0][1])
+    assert serves(day), day.trace
+    assert day.masters()[0][0] == heir or day.masters()[0][1] == "n2"
