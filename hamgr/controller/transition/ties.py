@@ -43,6 +43,19 @@ def in_line_with(
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
+def started_after(cib: Cib, names: Iterable[str]) -> set[str]:
+    """What a mandatory order starts after the groups and clones that these primitives are in."""
+    tops = _tops(cib)
+    own = _places(names, tops)
+    wholes = {part.id for place in own for part in tree(cib.resources[place]) if not isinstance(part, Primitive)}
+    wholes |= {tag for tag, members in cib.tags.items() if wholes.intersection(members)}
+    orders = (each for each in cib.constraints if isinstance(each, Order) and _is_need(each, optional=False))
+    sides = (side for order in orders if order.first_action in ("", "start") for side in _sides(order))
+    return _names(
+        cib, _places((name for first, then in sides if wholes.intersection(first) for name in then), tops) - own
+    )
+
+
 def with_master_of(cib: Cib, name: str) -> set[str]:
     """The set of that resource, and all that has to be where its promoted instance is."""
     tops = _tops(cib)

@@ -457,3 +457,15 @@ def test_the_slow_restart_of_a_failed_master_holds_up_no_second_failover(base: s
     day.lose(day.masters()[0][1])
     assert serves(day), day.trace
     assert day.masters()[0][0] == heir or day.masters()[0][1] == "n2"
+
+
+@pytest.mark.parametrize(("base", "last"), [("group", "start svc"), ("pair", "start db:0")])
+def test_an_order_holds_when_the_transition_is_left_during_the_last_start_before_it(base: str, last: str) -> None:
+    day = SetDay(file_with(base, "app", "order: {first: a, then: app}").replace("clone-max: 2", "clone-max: 1"))
+    day.hold(last)
+    day.leave("event")
+    day.rest()
+    assert day.where("app") == []
+    day.slow_ops.clear()
+    day.rest()
+    assert day.where("app")
