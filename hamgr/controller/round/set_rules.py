@@ -39,9 +39,17 @@ class SetRules:
         ordered = {order.resource for order in self._cluster_state.overrides.orders if order.name == "switchover"}
         resting = self._refusals.resting - ordered
         self._refusals.want(base_of(action.resource) for action in transition.actions if action.task == "demote")
-        left_alone = self._cluster.in_maintenance, self._unmanaged_with
+        in_maintenance = self._cluster.in_maintenance
         told, chosen, why = in_turn(
-            cib, transition, configured, peers_of, self._schedule, refused, resting, *left_alone
+            cib,
+            transition,
+            configured,
+            peers_of,
+            self._schedule,
+            refused,
+            resting,
+            in_maintenance,
+            self._unmanaged_with,
         )
         told, chosen, stays = self._staying(told, chosen, resting)
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}

@@ -83,8 +83,8 @@ def obstacle(cib: Cib, resource: str, node: str, role: str, now: int) -> str:
     found = accounts(run(cib, now, explain=True), resource)
     here = [account for account in found if role and node in account.nodes]  # a role goes to the instance that is there
     for account in here:
-        for reason in (*account.circumstances, *account.unpromotable):
-            return sentences.circumstance(reason).rstrip(".")
+        if reasons := (*account.circumstances, *account.unpromotable):
+            return sentences.circumstance(reasons[0]).rstrip(".")
     for account in here or found:
         if account.circumstances:
             return sentences.circumstance(account.circumstances[0]).rstrip(".")
