@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from math import inf
 from typing import Any, ClassVar
 
+from hamgr.cib.instances import number_of
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
@@ -702,7 +703,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """It is asked again, unless another instance is to be promoted in its place."""
         better, promoted_by = refused.better, inf
         if better is None and not accepted_by:  # a constraint may keep the role from that one
-            better, promoted_by = self._handing_over(ctx), ctx.clock() + _GIVES_WAY_S
+            better, promoted_by = self._goes_first(ctx), ctx.clock() + _GIVES_WAY_S
         if better is None:
             return waiting(str(refused))
         until = ctx.clock() + _REFUSED_S
@@ -711,8 +712,11 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         scores = promotion_score(ctx.instance, _NEVER)
         return ActionResult(Ocf.ERR_GENERIC, str(refused), attributes=scores, waiting=True)
 
-    def _handing_over(self, ctx: ActionContext) -> int | None:
-        """The master that was demoted for another instance, runs, and has waited for that in vain: it can go on."""
+    def _goes_first(self, ctx: ActionContext) -> int | None:
+        """Who could be promoted if the scheduler did not ask this instance: the one whose loss is accepted, since an
+        order draws the role to all on its node; or a master that runs, and has waited in vain for its successor."""
+        if successor := ctx.meta.get("order_successor"):
+            return number_of(successor)
         try:
             record = from_json(ctx.record.read())
         except ValueError:

@@ -540,9 +540,12 @@ def _marks(stage: SetCluster) -> set[str]:
     return {text for (text,) in stage.ask("SELECT text FROM demo.marks", master=True)}
 
 
-def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
-    """The master's disk is lost with rows that only it had, and the order names the replica that has less."""
+@pytest.mark.parametrize("on_one_node", [False, True], ids=["a node each", "all on one node"])
+def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three, on_one_node):
+    """The master's disk is lost with rows that only it had, and the order names a replica that has less."""
     three.wait(three.quiet, PATIENCE_S, three.calm)
+    three.ask("DROP TABLE IF EXISTS demo.marks", master=True)
+    three.wait_until_alike()
     master, (behind, ahead), began = three.instance(master=True), three.replicas(), len(three.events())
     _signal(three, behind, signal.SIGSTOP)
     _mark(three, "on one replica")
@@ -555,6 +558,9 @@ def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
     for pod in (behind, ahead):
         _signal(three, pod, signal.SIGKILL)
     _give_empty_disk(three, _claim(master))
+    resting = [_host(master), _host(ahead)] if on_one_node else []
+    for node in resting:
+        three.order("standby", node)
     three.order("enable", "mariadb-set")
 
     def running() -> dict[str, str]:
@@ -571,6 +577,8 @@ def test_an_accepted_loss_is_no_greater_than_it_has_to_be(three):
     three.wait_until_alike()
     assert _claim(three.instance(master=True)) == _claim(ahead)
     assert _marks(three) == {"on one replica"}
+    for node in resting:
+        three.order("unstandby", node)
 
 
 def test_the_command_that_status_names_goes_back_to_data_from_before_the_record(three):

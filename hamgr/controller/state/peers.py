@@ -82,7 +82,8 @@ class Peers:
     def orders_for(self, instance: str) -> dict[str, str]:
         """What operators have ordered of an instance, or of its set, as an agent reads it in its meta."""
         chosen = (order for order in self._orders if order.resource in (instance, base_of(instance)))
-        return {f"order_{order.name}": order.value or self._left(order) for order in chosen}
+        in_force = (order for order in chosen if order.until is None or order.until > self._now())
+        return {f"order_{order.name}": order.value or self._left(order) for order in in_force}
 
     def _left(self, order: Order) -> str:
         return f"{max((order.until or 0.0) - self._now(), 0.0):.3f}"

@@ -862,6 +862,9 @@ def test_a_switchover_is_ordered_for_a_while_and_over_when_it_is_done() -> None:
     peers.publish(Configured.of(CIB), [], (), overrides.orders)
     assert peers.orders_for("db:1") == {"order_switchover": "20.000", "order_accept_loss": "root@vm"}
     assert peers.orders_for("web:1") == {}
+    late = Peers(None, "test", lambda: until)
+    late.publish(Configured.of(CIB), [], (), overrides.orders)
+    assert late.orders_for("db:1") == {}, "nobody accepts a loss after that, also before the next round"
 
 
 def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_events(

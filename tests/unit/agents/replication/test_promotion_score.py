@@ -129,6 +129,17 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     assert agent._score(heir, SetRecord(), State()) == 2000, "also with nothing on record"
 
 
+def test_an_instance_on_the_node_that_an_order_names_gives_way(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It was asked again and again until the order's time was up."""
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("a disk is awaited")))
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    monkeypatch.setattr(agent, "_is_up", lambda *_: True)
+    ctx = ActionContext("db", "n2", instance="db:1", meta=accepted_of("db:2"), clock=lambda: 1000.0)
+    assert agent.promote(ctx).attributes == {"master-db:1": "-INFINITY"}
+    assert [score(agent, replace(ctx, clock=lambda now=now: now)) for now in (1002.0, 1004.0)] == ["-INFINITY", 100]
+
+
 @pytest.mark.parametrize(("instance", "node", "rc"), [("db:0", "n1", Ocf.RUNNING_PROMOTED), ("db:1", "n2", Ocf.OK)])
 def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: str, rc: Ocf) -> None:
     """For a moment it is not there. All instances of the set were stopped for that."""
