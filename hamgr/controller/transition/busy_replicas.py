@@ -25,7 +25,7 @@ from hamgr.executor.sets import PROMOTED, Peer, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _OF_ROLES = ("promote", "promoted", "demote", "demoted")
-_ALL_TOLD = ("_confirmed-post_notify_running_0", "_confirmed-post_notify_stopped_0")
+_ALL_TOLD = tuple(f"_confirmed-post_notify_{done}_0" for done in ("running", "stopped", "promoted", "demoted"))
 
 
 def stops_of_replicas(transition: Transition, sets: Mapping[str, Sequence[Peer]]) -> set[tuple[str, str]]:
@@ -114,8 +114,9 @@ def past(transition: Transition, operation: GraphAction, configured: Configured)
 
 
 def monitored_meanwhile(transition: Transition, configured: Configured) -> Transition:
-    """The transition in which no instance of a set waits for its monitor until another one is stopped or started. With
-    `notify` they would, and a master's monitor is what lets it go on without that replica."""
+    """The transition in which no instance of a set waits for its monitor until another one is stopped, started or in
+    its new role. With `notify` they would: but a master's monitor is what lets it go on without that replica, and a
+    promotion can be refused for hours."""
     told = {action.id for action in transition.actions if action.kind == "pseudo" and action.key.endswith(_ALL_TOLD)}
     started = {action.resource for action in transition.actions if action.task == "start"}
     monitors = (action for action in transition.actions if action.task == "monitor" and action.resource not in started)

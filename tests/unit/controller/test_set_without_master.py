@@ -182,3 +182,18 @@ def test_a_replica_whose_replication_has_stopped_is_a_warning_at_once() -> None:
     day.say("db:1", state="replication stopped: error 1146", reads="its replication has stopped")
     (finding,) = Desk(day).look().findings
     assert finding.text.endswith("`hamgr reseed db:1` gives it a new copy of the data")
+
+
+@pytest.mark.parametrize("features", [(), ("notify",)])
+def test_while_one_refuses_its_promotion_the_others_are_monitored(features: tuple[str, ...]) -> None:
+    """Also the one that was asked before, which has ended its monitors: else its score would never change again."""
+    day = day_with("three", *features)
+    day.lose("n2")
+    for _ in range(100):
+        day.advance()
+        for op in list(day.executor.in_flight):
+            day.refuses = "promote"
+            day.end(op)
+    asked = [line.split()[1] for line in day.trace if line.endswith("refused")]
+    assert (asked[0], asked[-1]) == ("db:1@n3", "db:0@n3")
+    assert {"db:1", "db:2"} <= {op.name for op in day.executor.recurring()}
