@@ -1,8 +1,8 @@
 """How many instances of a replicated set a node may have: one, unless there are too few nodes for all of them. Pure.
 
 Instances with disks of their own belong on different nodes, or one crash takes several copies of the data. But while
-nodes are down, the disk of a lost instance may be the one with the most recent data, and has to be brought up beside
-another. So clone-node-max follows the nodes that there are; when they come back, the instances part again.
+nodes are down, or an instance fails on its own, its disk may be the one with the most recent data, and has to be
+brought up beside another. So clone-node-max follows the nodes that can be used; when they are back, the instances part.
 Nor do they change places (see `NO_SHUFFLE`), or take the role in turns for a preference that cannot be met.
 """
 
@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 
-from hamgr.cib import history
+from hamgr.cib import history, scores
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of
-from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resource
+from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of, number_of
+from hamgr.cib.model import Cib, Clone, Location, Node, NodeState, NvSet, Primitive, Resource
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
@@ -42,6 +42,7 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
     names = {part.id for part in tree(clone)}
     closed = {node.name for node in cib.nodes if _is_in(node, "maintenance")}
     closed -= _hosts(cib, names) if closed else set()  # what is there stays, and nothing comes
+    closed |= {state.name for state in cib.node_states if _is_given_up(state, clone, cib)}
     for resource, nodes in barred.items():
         if base_of(resource) in names and not set(usable) <= set(nodes):  # what can be nowhere says nothing of nodes
             closed |= set(nodes)
@@ -52,6 +53,25 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
     most = max(needed, int(told) if told.isdigit() else 1)
     return replace(clone, meta=(NvSet((("clone-node-max", str(most)), (NO_SHUFFLE, "true")), ours, INFINITY), *meta))
+
+
+def _is_given_up(state: NodeState, clone: Clone, cib: Cib) -> bool:
+    """Whether an instance has reached its migration-threshold on a node, and no other one is there."""
+    counts = history.fail_counts(state).items()
+    leaving = {number_of(name) for name, count in counts if 0 < _threshold(clone, base_of(name), cib) <= count}
+    if not leaving:
+        return False
+    names = {part.id for part in tree(clone)}
+    active = (entry.id for entry in state.resources if base_of(entry.id) in names and history.is_active(entry))
+    return leaving.issuperset(map(number_of, active))
+
+
+def _threshold(clone: Clone, primitive: str, cib: Cib) -> int:
+    """The migration-threshold of one of a clone's primitives, whatever rules say; 0: it has none, or is another's."""
+    outward = [part for part in tree(clone) if any(each.id == primitive for each in tree(part))][::-1]
+    nvsets = (*(one for part in outward for one in part.meta), *cib.rsc_defaults)
+    told = (value for one in nvsets for name, value in one.pairs if name == "migration-threshold")
+    return scores.parse(next(told, "INFINITY")) if outward else 0
 
 
 def _has_own_disks(resource: Resource) -> bool:

@@ -10,6 +10,8 @@ from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cli.render.why import render
 from hamgr.cli.why import what_helps
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.ocf import ExecStatus
+from hamgr.executor.operations import Op
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -197,3 +199,39 @@ def test_while_one_refuses_its_promotion_the_others_are_monitored(features: tupl
     asked = [line.split()[1] for line in day.trace if line.endswith("refused")]
     assert (asked[0], asked[-1]) == ("db:1@n3", "db:0@n3")
     assert {"db:1", "db:2"} <= {op.name for op in day.executor.recurring()}
+
+
+class BadNode(SetDay):
+    """No database can be started on n2, and db:0 alone has all that was acknowledged."""
+
+    is_bad = False
+
+    def end(self, op: Op, rc: int | None = None, status: ExecStatus = ExecStatus.DONE) -> None:
+        if self.is_bad and (op.task, op.resource, op.node) == ("start", "db", "n2"):
+            self.fails = "start"
+        self.refuses = "promote" if op.name != "db:0" else ""
+        super().end(op, rc, status)
+
+
+def test_an_instance_that_cannot_be_started_on_its_node_is_started_beside_another() -> None:
+    """It was tried on that node alone, once in ten minutes."""
+    day = BadNode(file_with("three"))
+    day.rest()
+    day.is_bad = True
+    day.sick.add(("db:0", "n2"))
+    findings(day)
+    assert day.masters() == [("db:0", "n3")]
+    day.is_bad = False
+    day.trace.clear()
+    day.order("cleanup")
+    assert not findings(day)
+    assert day.trace == ["stop db:1@n3", "stop disk:1@n3", "start disk:1@n2", "start db:1@n2"], "the master stays"
+
+
+@pytest.mark.parametrize("threshold", [1, 2])
+def test_so_is_one_that_has_reached_its_threshold_and_no_other(threshold: int) -> None:
+    day = day_with("three", f"threshold {threshold}")
+    day.sick.add(("db:1", "n3"))
+    findings(day)
+    assert (("db:1", "n3") in day.truth) == (threshold == 2)
+    assert "db:1" in dict(day.truth)
