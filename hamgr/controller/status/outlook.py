@@ -23,7 +23,7 @@ from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.spread import spread
 from hamgr.controller.present import present
-from hamgr.controller.status.health import Stranded
+from hamgr.controller.status.insight import Stranded
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, accounts_of
 from hamgr.scheduler.state.constants import PROMOTED

@@ -20,7 +20,10 @@ from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import SHARED, WAITS
 from hamgr.controller.status.draft import Draft, time_text
-from hamgr.controller.status.health import Insight, Lasting, Patience, assess, needing_reasons
+from hamgr.controller.status.health import assess
+from hamgr.controller.status.insight import Insight
+from hamgr.controller.status.lasting import Lasting, Patience
+from hamgr.controller.status.leaves import needing_reasons
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.progress import held_back, progress
 from hamgr.fencer.level_table import LEVELS

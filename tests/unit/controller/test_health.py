@@ -18,7 +18,9 @@ from hamgr.api.status import (
     StatusDoc,
     by_severity,
 )
-from hamgr.controller.status.health import Insight, Lasting, Patience, assess
+from hamgr.controller.status.health import assess
+from hamgr.controller.status.insight import Insight
+from hamgr.controller.status.lasting import Lasting, Patience
 from hamgr.executor.sets import ALONE, STATE
 from hamgr.scheduler.output.explain import Account
 from hamgr.scheduler.transition import Reason, SummaryLine

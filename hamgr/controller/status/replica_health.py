@@ -1,0 +1,81 @@
+"""The findings about masters and their replicas, out of what their agents have said. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from hamgr.api.status import (
+    CRITICAL,
+    Finding,
+    NodeStatus,
+    ResourceStatus,
+    StatusDoc,
+)
+from hamgr.controller.status.lasting import Lasting
+from hamgr.controller.status.leaves import REPLICATED, has_promoted, is_down, primitives
+from hamgr.executor.sets import (
+    ALONE,
+    READS,
+    UNTENDED,
+    WRITES,
+    has_stopped_following,
+    is_kept_out,
+)
+
+REPLICA_S = 10.0
+"""Seconds for which a replica that does not follow is no finding: it has just been started, or its master has."""
+
+WRITES_S = 5.0
+"""Seconds for which writes may wait for a replica: after that the master goes on alone, unless it may not."""
+
+
+def unwatched_masters(doc: StatusDoc, node: str = "") -> str:
+    """What maintenance means for the masters on a node, or on any: only its monitor lets one go on alone."""
+    masters = (leaf for leaf in doc.leaves() if leaf.role == "Promoted" and leaf.agent == REPLICATED)
+    names = [leaf.id for leaf in masters if not node or node in leaf.nodes]
+    return f", and writes to {', '.join(names)} wait while no replica acknowledges" if names else ""
+
+
+def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
+    """Copies that are up and do not follow, and masters that lack one: healthy to whoever asks if they answer."""
+    leaves = ((top, leaf) for top in doc.resources for leaf in primitives(top))
+    for top, leaf in (pair for pair in leaves if pair[1].role in ("Promoted", "Unpromoted")):
+        for node in (node for node in doc.nodes if node.name in leaf.nodes):
+            if leaf.role == "Promoted":
+                if why := node.attributes.get(f"{WRITES}{leaf.id}", "") or _waits_unwatched(top, leaf, node, doc):
+                    text = f"writes to {leaf.id} on {node.name} wait: {why}"
+                    yield Lasting(Finding("writes-wait", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
+                if why := node.attributes.get(f"{UNTENDED}{leaf.id}", ""):
+                    text = (
+                        f"hamgr cannot look after {leaf.id} on {node.name}: {why}. Until it can, count on no failover, "
+                        "and writes wait when the replicas are lost"
+                    )
+                    yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
+                if node.attributes.get(f"{ALONE}{leaf.id}") and len(top.children) > 1:
+                    text = (
+                        f"no replica could take over from {leaf.id} on {node.name}: a failover has to bring its disk "
+                        f"up elsewhere. `hamgr status` and `hamgr why {top.id}` tell of the other instances"
+                    )
+                    yield Lasting(Finding("master-alone", text, resource=leaf.id, node=node.name), REPLICA_S)
+                continue
+            why = node.attributes.get(f"{READS}{leaf.id}", "yes")
+            if why != "yes":
+                text = f"{leaf.id} on {node.name} serves no reads: {why}"
+                after_s = 0.0 if is_kept_out(leaf.id, node.attributes) else REPLICA_S
+                # Without a master it may have the only copy of some rows.
+                if has_stopped_following(leaf.id, node.attributes) and has_promoted(top):
+                    text, after_s = f"{text}; `hamgr reseed {leaf.id}` gives it a new copy of the data", 0.0
+                yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
+
+
+def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStatus, doc: StatusDoc) -> str:
+    """Why writes wait, of a master whose monitor does not run and so cannot say it; empty: they do not."""
+    if master.agent != REPLICATED or not (node.maintenance or doc.maintenance):
+        return ""
+    others = [leaf for leaf in primitives(top) if leaf.agent == REPLICATED and leaf is not master]
+    online = {each.name for each in doc.nodes if each.online}
+    serves = any(not (is_down(leaf) or leaf.failed) and online.issuperset(leaf.nodes) for leaf in others)
+    if serves or not others or node.attributes.get(f"{ALONE}{master.id}"):
+        return ""
+    command = "hamgr maintenance off" if doc.maintenance else f"hamgr maintenance off {node.name}"
+    return f"no replica runs, and in maintenance the master does not go on alone (`{command}`)"
