@@ -13,8 +13,9 @@ from dataclasses import dataclass
 class Step:
     """Something that happened.
 
-    kind: heard, noticed, back, failed, ordered, leader, decided, fence, proved, stopped, not stopped, refused, waiting,
-    disk, application, clients or ended. at_s: seconds since the incident began. who: the witness, where one is known.
+    kind: heard, noticed, back, failed, ordered, leader, decided, fence, proved, stopped, not stopped, not started,
+    refused, waiting, disk, application, clients or ended. at_s: seconds since the incident began. who: the witness,
+    where one is known.
     """
 
     at: str

@@ -428,7 +428,7 @@ def _in_short(decision: Decision) -> Iterator[str]:
 
 def _kind_of(noted: _Noted) -> str:
     if noted.event.level != "info":
-        return "not stopped" if noted.task in _STOPS else "failed"
+        return "not stopped" if noted.task in _STOPS else "not started" if noted.task == "start" else "failed"
     if noted.task in _STOPS:
         return "stopped"
     agent = str(noted.event.data.get("agent", "")).rpartition(":")[2]

@@ -22,6 +22,7 @@ _WAITED = {
     "proved": "fencing",
     "stopped": "stopping",
     "not stopped": "stopping",
+    "not started": "failing",
     "disk": "disk",
     "application": "application",
     "clients": "clients",
@@ -39,9 +40,12 @@ class Phase(NamedTuple):
 def phases(incident: Incident) -> tuple[Phase, ...]:
     """Where the time went, until the last instance was up again."""
     found: list[Phase] = []
-    at_s = 0.0
+    at_s, fences = 0.0, False
     for step in incident.steps:
+        fences = step.kind == "fence" or (fences and step.kind not in ("proved", "back"))
         name = _WAITED.get(step.kind)
+        if fences and name in ("noticing", "deciding"):  # nobody has waited for what was new meanwhile
+            name = "fencing"
         if name is None or step.at_s <= at_s:
             continue
         if found and found[-1].name == name:

@@ -115,6 +115,19 @@ def test_where_the_time_went():
     }  # fmt: skip
 
 
+def test_a_long_fence_is_no_deciding_nor_a_start_that_times_out_noticing():
+    log = Log()
+    log.add(11, "node", "node n1 fell silent", "warning", "n1", heard_at=NOON + 9)
+    log.decide(11.01, "node n1 is lost", "move", "n1", "n3")
+    log.add(11.02, "fencing_held", "fencing of n1 has to wait", "warning", "n1")
+    log.decide(40, "nodes were tainted", "move", "n1", "n3")
+    log.add(100, "operation", "start of disk on n3 failed", "error", "n3", PARTS[0][0], task="start", rc=1)
+    log.ended(101)
+    (one,) = incidents(log.events, [fence(50)])
+    spent = [(part.name, round(part.until_s - part.from_s, 2)) for part in phases(one)]
+    assert spent == [("noticing", 2.0), ("deciding", 0.01), ("fencing", 39.49), ("failing", 49.5)]
+
+
 def test_without_a_sign_of_life_it_counts_from_when_it_was_noticed():
     log = a_crash()
     events = [(n, Event(e.at, e.code, e.text, e.level, e.node)) if e.code == "node" else (n, e) for n, e in log.events]
