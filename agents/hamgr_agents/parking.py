@@ -8,9 +8,12 @@ from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
 from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
 from hamgr.kube.volumes import (
+    Attachment,
     UnusableVolume,
+    Volume,
     attachments,
     claims_of,
+    delete_attachment,
     in_use,
     note_let_go,
     note_not_attached,
@@ -43,6 +46,33 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     return "no ReadWriteOnce claim of it is attached to another node, so it would start at once"
 
 
+def why_misled(ctx: ActionContext, pod: Obj) -> str:
+    """That Kubernetes tries to attach a disk of this parked pod to its node, though it is attached elsewhere; empty: it
+    does not. Raises KubeError.
+
+    The attach-detach controller does so when it has missed the last failover, in an outage of the API server. Only the
+    driver's refusal keeps the pod from starting, and the controller learns where the disk is once the pod is gone.
+    """
+    for claim in claims_of(pod):
+        try:
+            volume = volume_behind(ctx, ctx.text("namespace"), claim)
+        except (NotFound, UnusableVolume):
+            continue
+        if refused := _refused_here(ctx, attachments(access(ctx).kube, volume)):
+            return _told(volume, refused)
+    return ""
+
+
+def _refused_here(ctx: ActionContext, found: list[Attachment]) -> Attachment | None:
+    """Of a disk's attachments the one to this node, if another one is in its way."""
+    is_held = any(a.attached and not a.leaving and a.node != ctx.node for a in found)
+    return next((a for a in found if is_held and a.node == ctx.node and a.is_refused), None)
+
+
+def _told(volume: Volume, refused: Attachment) -> str:
+    return f"Kubernetes tries to attach {volume.pv} to {refused.node} as well: {refused.attach_error}"
+
+
 def let_it_wait(ctx: ActionContext, wanted: Obj) -> str:
     """Correct what this node says of the pod's disks that are attached elsewhere. Why no pod can wait here; empty: one
     can. Raises KubeError.
@@ -56,9 +86,16 @@ def let_it_wait(ctx: ActionContext, wanted: Obj) -> str:
     for claim in claims_of(wanted):
         volume = volume_behind(ctx, ctx.text("namespace"), claim)
         node = ask_for(ctx, NODE, ctx.node)  # before the attachments: it dates them
-        if node is None or any(a.node == ctx.node for a in attachments(kube, volume)):
+        if node is None:
             continue
+        found = attachments(kube, volume)
         may_be_mounted = not {volume.unique_name, volume.released_mark}.isdisjoint(in_use(node))
+        if refused := _refused_here(ctx, found):
+            if not (may_be_mounted or refused.leaving):  # the controller would by now, if it knew of it
+                delete_attachment(kube, refused.name, refused.uid, refused.revision)
+            return _told(volume, refused)
+        if any(a.node == ctx.node for a in found):
+            continue
         unmounted = ctx.unmounted(ctx.node, volume) if may_be_mounted else None
         if unmounted is False:
             return dead_mount(ctx, volume)

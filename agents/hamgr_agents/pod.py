@@ -91,7 +91,7 @@ from hamgr_agents.observation import (
     volume_behind,
     waiting,
 )
-from hamgr_agents.parking import let_it_wait, standby_in_the_way, why_not_park
+from hamgr_agents.parking import let_it_wait, standby_in_the_way, why_misled, why_not_park
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
     TemplateError,
@@ -745,7 +745,7 @@ class PodAgent(Agent):
         leftover = existing if existing is not None and self._is_leftover(ctx, existing) else None
         if existing is not None and leftover is None:
             waits = is_parked(existing) and not is_terminating(existing)
-            refused = why_refused(access(ctx).kube, existing) if waits else ""
+            refused = (why_misled(ctx, existing) or why_refused(access(ctx).kube, existing)) if waits else ""
             if refused or (waits and _is_outdated(existing, wanted)):
                 _send_away(ctx, existing)
             return ActionResult(Ocf.OK, refused or judge_pod(existing).why)

@@ -56,6 +56,7 @@ from hamgr.kube.volumes import (
     attachments_among,
     create_attachment,
     delete_attachment,
+    have_retried,
     in_use,
     name_settles_s,
     note_attached,
@@ -369,6 +370,8 @@ class VolumeAgent(Agent):
             self._create(ctx, volume)
         elif here.attached and not here.leaving:
             return self._tell_kubelet(ctx, volume)
+        else:
+            _retry(ctx, here)
         asked_for.add(volume)
         said = here.attach_error if here else ""
         return f"driver {volume.driver} has not attached {volume.pv} to {ctx.node} yet{_said(said)}"
@@ -450,9 +453,9 @@ class VolumeAgent(Agent):
     def _take_back(self, ctx: ActionContext, volume: Volume, left: Attachment) -> None:
         """Detach a disk that was left on a node (by the late request of a past leader, say) where no pod uses it, once
         that node is proved not to have it mounted: nobody else would ever do it."""
-        if left.leaving or _users_on(ctx, left.node):
-            return
-        if not why_held(ctx, volume, left.node):
+        if left.leaving:
+            _retry(ctx, left)
+        elif not _users_on(ctx, left.node) and not why_held(ctx, volume, left.node):
             delete_attachment(access(ctx).kube, left.name, left.uid, left.revision)
 
     def _name_rests_s(self, ctx: ActionContext, volume: Volume) -> float:
@@ -474,6 +477,7 @@ class VolumeAgent(Agent):
         kube = access(ctx).kube
         here = next((a for a in attachments(kube, volume) if a.node == ctx.node), None)
         if here is not None and here.leaving:
+            _retry(ctx, here)
             pause_s = _ASK_DRIVER_S if ctx.left_s() > 2 * _ASK_DRIVER_S else _ASK_NODE_S  # a former disk is not watched
             why = f"the driver has not confirmed the detachment{_said(here.detach_error)}"
             return Due(why, pause_s, outside=_is_only_slow(ctx, volume, here))
@@ -515,6 +519,11 @@ class VolumeAgent(Agent):
 
     def _users(self, ctx: ActionContext) -> list[Obj]:
         return [pod for pod in _users_on(ctx, ctx.node) if not is_parked(pod)]
+
+
+def _retry(ctx: ActionContext, awaited: Attachment) -> None:
+    if awaited.is_to_retry():
+        have_retried(access(ctx).kube, awaited.name, awaited.uid, awaited.revision)
 
 
 def _users_on(ctx: ActionContext, node: str) -> list[Obj]:

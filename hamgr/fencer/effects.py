@@ -92,6 +92,13 @@ def _delete_attachments(kube: Kube, act: Act, seen: Seen) -> None:
     at_once(delete, act.volumes)
 
 
+def _retry_detaches(kube: Kube, act: Act, seen: Seen) -> None:
+    def retry(volume: VolumeRef) -> None:
+        volumes.have_retried(kube, volume.attachment, volume.attachment_uid, seen.attachments[volume.pv].revision)
+
+    at_once(retry, act.volumes)
+
+
 def release_patch(node: NodeSeen, held: Sequence[VolumeRef]) -> list[dict[str, Any]]:
     """JSON patch that takes these volumes, and no others, out of exactly this state of volumesInUse."""
     names = {volume.volume.unique_name for volume in held}
@@ -177,6 +184,7 @@ _EFFECTS: Mapping[Effect, Callable[[Kube, Act, Seen], None]] = {
     Effect.STOP_POD: _stop_pods,
     Effect.DELETE_POD: _delete_pods,
     Effect.DELETE_ATTACHMENT: _delete_attachments,
+    Effect.RETRY_DETACH: _retry_detaches,
 }
 _NodePatch: TypeAlias = Callable[[Kube, FenceRecord, Act, NodeSeen], tuple[str, list[dict[str, Any]]]]
 _NODE_PATCHES: Mapping[Effect, _NodePatch] = {

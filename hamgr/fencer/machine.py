@@ -37,6 +37,7 @@ class Effect(StrEnum):
     STOP_POD = "stop-pod"
     DELETE_POD = "delete-pod"
     DELETE_ATTACHMENT = "delete-attachment"
+    RETRY_DETACH = "retry-detach"
     POWER_OFF = "power-off"
     POWER_ON = "power-on"
     TAINT = "taint"
@@ -281,6 +282,9 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
         return _advance(record, () if record.proofs else _detach_proofs(record))
     if held := tuple(volume for volume in gone if volume.volume.unique_name in seen.node.in_use):
         return Act(Effect.MARK_IN_USE, volumes=held)
+    refused = tuple(volume for volume in there if attached[volume.pv].to_retry)
+    if refused and _has_time(record, seen):
+        return Act(Effect.RETRY_DETACH, volumes=refused)
     said = attached[there[0].pv].error
     why = f" (it says: {said})" if said else ""
     return Wait(reason("waiting-detach", pv=there[0].pv, node=record.target.node, why=why))

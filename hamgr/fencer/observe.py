@@ -223,6 +223,7 @@ def attachment_seen(found: Mapping[str, Any]) -> AttachmentSeen:
         attached=short.attached,
         guarded=any(str(entry).startswith(_ATTACHER_FINALIZER) for entry in finalizers),
         error=short.detach_error,
+        to_retry=short.is_to_retry(),
         revision=short.revision,
     )
 

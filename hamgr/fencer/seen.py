@@ -52,6 +52,7 @@ class AttachmentSeen:
     attached: bool = False
     guarded: bool = True  # carries the CSI attacher's finalizer
     error: str = ""
+    to_retry: bool = False  # its detach, after that error
     revision: str = ""
 
 

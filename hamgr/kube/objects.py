@@ -25,6 +25,8 @@ ANNOTATION_ANSWERED = "hamgr.io/answered"
 """The run of a pod in which its application has answered hamgr before its readiness probe did."""
 ANNOTATION_LENT = "hamgr.io/lent"
 """Fingerprint of the workload's template, as it was when the pod was made from it."""
+ANNOTATION_RETRIED = "hamgr.io/retried"
+"""About when the attacher was last made to repeat what its driver had refused; seconds since the epoch."""
 ANNOTATION_LEADER = "hamgr.io/leader"
 """The fencing token of the leader that has stamped the object when it took over."""
 

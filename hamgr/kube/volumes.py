@@ -8,20 +8,24 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.kube.errors import KubeError, NotFound
+from hamgr.kube.errors import Conflict, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ANNOTATION_LEADER,
+    ANNOTATION_RETRIED,
     CSI_DRIVER,
     NODE,
     PV,
     PVC,
     VOLUME_ATTACHMENT,
     Obj,
+    annotations_of,
     is_terminating,
     name_of,
     namespace_of,
@@ -42,6 +46,8 @@ SINGLE_WRITER = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
 # half a second, then every 1.05 times as long, at most every seven seconds, all with a tenth of jitter.
 _LOOK_S, _LOOK_GROWTH, _LONGEST_LOOK_S, _LOOK_JITTER = 0.5, 0.05, 7.0, 1.1
 _LOOK_LATENCY_S = 0.25  # its request, and ours
+
+_RETRY_S = 10  # each attempt is a call to the cloud, which may have refused the last one for their number
 
 
 class UnusableVolume(KubeError):
@@ -199,6 +205,20 @@ class Attachment:
     attach_error: str = ""
     detach_error: str = ""
     deleted_at: str = ""  # RFC 3339, by the API server's clock
+    retried: str = ""
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether the driver has answered the attach with an error."""
+        return bool(self.attach_error) and not self.attached
+
+    def is_to_retry(self) -> bool:
+        """Whether the driver has refused what is asked of it now, and it is time for `have_retried`."""
+        return (bool(self.detach_error) if self.leaving else self.is_refused) and self.retried != _retry_mark()
+
+
+def _retry_mark() -> str:
+    return str(int(time.time()) // _RETRY_S * _RETRY_S)
 
 
 def attachment_of(va: Mapping[str, Any]) -> Attachment:
@@ -214,6 +234,7 @@ def attachment_of(va: Mapping[str, Any]) -> Attachment:
         attach_error=str((status.get("attachError") or {}).get("message") or ""),
         detach_error=str((status.get("detachError") or {}).get("message") or ""),
         deleted_at=str(va["metadata"].get("deletionTimestamp") or ""),
+        retried=annotations_of(va).get(ANNOTATION_RETRIED, ""),
     )
 
 
@@ -262,6 +283,17 @@ def delete_attachment(kube: Kube, name: str, uid: str, revision: str) -> None:
         kube.delete(VOLUME_ATTACHMENT.path(name), uid=uid, resource_version=revision, grace=0)
     except NotFound:
         return
+
+
+def have_retried(kube: Kube, name: str, uid: str, revision: str) -> None:
+    """Have the attacher repeat now what the driver has refused. Raises KubeError.
+
+    By itself it pauses twice as long after each error, up to five minutes; any other change of the attachment ends the
+    pause (external-attacher, `shouldEnqueueVAChange`). uid, revision: nothing is done if it has changed since.
+    """
+    metadata = {"uid": uid, "resourceVersion": revision, "annotations": {ANNOTATION_RETRIED: _retry_mark()}}
+    with suppress(NotFound, Conflict):
+        kube.patch_merge(VOLUME_ATTACHMENT.path(name), {"metadata": metadata})
 
 
 def name_settles_s(leaving_s: float) -> float:

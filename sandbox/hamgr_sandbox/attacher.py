@@ -113,14 +113,14 @@ class Attacher:
             for worker in self._workers.values():
                 worker.cancel()
 
-    def _changed(self, kind: str, va: Object, _: Object | None) -> None:
+    def _changed(self, kind: str, va: Object, before: Object | None) -> None:
         if va["spec"]["attacher"] != DRIVER:
             return
         name = va["metadata"]["name"]
         if kind != "DELETED" and name not in self._workers:
             self._news[name] = asyncio.Event()
             self._workers[name] = asyncio.create_task(self._work(name))
-        elif name in self._news:
+        elif name in self._news and (kind == "DELETED" or before is None or _but_errors(before) != _but_errors(va)):
             self._news[name].set()
 
     async def _work(self, name: str) -> None:
@@ -228,6 +228,12 @@ class Attacher:
         if not changed["metadata"].get("deletionTimestamp"):
             self._attachments.observe(changed)
         return changed
+
+
+def _but_errors(va: Object) -> object:
+    """All that is news when it changes: the attacher's own complaint does not end its pause."""
+    metadata = {key: value for key, value in va["metadata"].items() if key not in ("resourceVersion", "managedFields")}
+    return metadata, va["spec"], bool(va.get("status", {}).get("attached"))
 
 
 def _size_of(volume: Object) -> int:

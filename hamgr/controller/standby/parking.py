@@ -54,6 +54,7 @@ from hamgr.kube.objects import (
     POD,
     PV,
     PVC,
+    VOLUME_ATTACHMENT,
     Obj,
     annotations_of,
     home_of,
@@ -64,7 +65,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import PodState, has_ended, has_run, is_parked, judge_pod, node_of
-from hamgr.kube.volumes import UnusableVolume, Volume, claims_of, in_use, volume_of, written_sources
+from hamgr.kube.volumes import UnusableVolume, Volume, attachment_of, claims_of, in_use, volume_of, written_sources
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
 
@@ -165,6 +166,11 @@ def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
             yield None if pv is None else volume_of(pv)
         except UnusableVolume:
             yield None
+
+
+def _is_refused_its_disk(pod: Mapping[str, Any], cache: Cache) -> bool:
+    names = (disk.attachment_name(node_of(pod)) for disk in _disks(pod, cache) if disk is not None)
+    return any(attachment_of(va).is_refused for name in names if (va := cache.get(VOLUME_ATTACHMENT, name)))
 
 
 class Parking:
@@ -397,19 +403,18 @@ class Parking:
         self._room.take(wanted.node, primitive.id)
         # Of one that is there the agent reads the events, and sends it away if its kubelet refuses it the disk.
         there = [pod for pod in pods if node_of(pod) == wanted.node and is_parked(pod)]
-        if not there or self._unseen_for_s(wanted.node, cache) < _UNSURE_S or self._is_to_replace(primitive, there[0]):
+        is_unsure = not there or self._unseen_for_s(wanted.node, cache) < _UNSURE_S
+        if is_unsure or self._is_to_replace(primitive, there[0], cache):
             self._order("park", wanted.node, primitive.id, primitive.agent, wanted.params)
 
-    def _is_to_replace(self, primitive: Primitive, pod: Obj) -> bool:
-        """Whether it is time to do so with a standby that its kubelet has refused or evicted, or whose workload lends
-        another template by now."""
+    def _is_to_replace(self, primitive: Primitive, pod: Obj, cache: Cache) -> bool:
+        """Whether it is time to do so with a standby that its kubelet has refused or evicted, for which Kubernetes asks
+        for the disk already, or whose workload lends another template by now."""
         source = source_of(primitive)
         workload = None if source is None else self._workloads().get(source)
         is_outdated = workload is not None and annotations_of(pod).get(ANNOTATION_LENT) != lent_template(workload)
-        if (
-            not (is_outdated or has_ended(pod))
-            or self._clock() < self._replaced_at.get(primitive.id, -inf) + _REPLACE_S
-        ):
+        is_useless = is_outdated or has_ended(pod) or _is_refused_its_disk(pod, cache)
+        if not is_useless or self._clock() < self._replaced_at.get(primitive.id, -inf) + _REPLACE_S:
             return False
         self._replaced_at[primitive.id] = self._clock()
         return True

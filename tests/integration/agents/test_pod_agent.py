@@ -843,6 +843,27 @@ def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Cont
     assert [(a.node, a.attached) for a in attachments(world.kube, volume)] == [("n2", True)]
 
 
+def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(
+    world: ScriptedCluster, context: Context, agent: PodAgent
+) -> None:
+    """As on a real cluster, whose attach-detach controller had missed a failover."""
+    volume, standby = world.add_volume("data"), context("db", "n2", template=WITH_DISK)
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    assert agent.perform("park", standby).rc is Ocf.OK
+    uid, world.script.not_attaching = uid_of(pod(world.kube, "db-n2")), True
+    path = VOLUME_ATTACHMENT.path(create_attachment(world.kube, volume, "n2").name)
+    world.kube.patch_merge(f"{path}/status", {"status": {"attached": False, "attachError": {"message": "in use"}}})
+    assert agent.perform("park", standby).reason == "Kubernetes tries to attach pv-data to n2 as well: in use"
+
+    def is_parked_anew() -> bool:
+        agent.perform("park", context("db", "n2", template=WITH_DISK))
+        found = find(world.kube, "db-n2", "default")
+        return found is not None and uid_of(found) != uid
+
+    wait_until(is_parked_anew)
+    assert [(a.node, a.attached, a.leaving) for a in attachments(world.kube, volume)] == [("n1", True, False)]
+
+
 def test_a_parked_pod_that_its_kubelet_keeps_refusing_the_disk_goes(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:

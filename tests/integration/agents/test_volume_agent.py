@@ -35,7 +35,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import find
-from hamgr.kube.volumes import attachments, in_use
+from hamgr.kube.volumes import attachments, create_attachment, in_use
 
 Context = Callable[..., ActionContext]
 AGENT = VolumeAgent()
@@ -563,6 +563,33 @@ def test_a_monitor_tells_how_far_the_attachment_is(world: ScriptedCluster, conte
     report(world.kube, volume, detachError="the disk is busy")
     with pytest.raises(ActionTimeout, match="has not confirmed the detachment: the disk is busy"):
         AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
+
+
+@pytest.mark.parametrize(
+    ("task", "node", "error"),
+    [("start", "n1", "attachError"), ("stop", "n1", "detachError"), ("start", "n2", "detachError")],
+)
+def test_who_waits_for_what_the_driver_has_refused_ends_the_attachers_pause_now_and_then(
+    world: ScriptedCluster, context: Context, monkeypatch: pytest.MonkeyPatch, task: str, node: str, error: str
+) -> None:
+    """On a real cluster a start timed out on an attachment that had been refused minutes before."""
+    volume, now = world.add_volume("data"), [0.0]
+    monkeypatch.setattr("hamgr.kube.volumes.time", SimpleNamespace(time=lambda: now[0]))
+    world.script.not_attaching, world.script.not_detaching = error == "attachError", True
+    create_attachment(world.kube, volume, "n1")
+    if error == "detachError":
+        wait_until(lambda: attachments(world.kube, volume)[0].attached)
+        detach(world.kube, volume)
+
+    def retried_by(at: float) -> str:
+        now[0] = at
+        with pytest.raises(ActionTimeout):
+            AGENT.perform(task, context("disk", node, timeout_s=0.5, claim="data"))
+        return attachments(world.kube, volume)[0].retried
+
+    assert retried_by(990.0) == ""
+    report(world.kube, volume, **{error: "try again later"})
+    assert [retried_by(at) for at in (1001.0, 1009.0, 1011.0)] == ["1000", "1000", "1010"]
 
 
 def test_a_pod_alone_does_not_show_that_its_disk_is_there(world: ScriptedCluster, context: Context) -> None:

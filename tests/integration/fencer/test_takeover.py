@@ -133,7 +133,13 @@ def test_an_orderly_stop_is_proved_by_the_kubelet(tmp_path: Path) -> None:
     play(tmp_path, story)
 
 
-def test_while_the_detach_fails_nobody_takes_over_and_then_somebody_does(tmp_path: Path) -> None:
+def test_while_the_detach_fails_nobody_takes_over_and_then_somebody_does(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Also when it has failed for so long that the attacher pauses for five minutes."""
+    monkeypatch.setattr("hamgr_sandbox.attacher._RETRY_FIRST_S", 300.0)
+    monkeypatch.setattr("hamgr.kube.volumes._RETRY_S", 1)
+
     async def story(plane: Plane) -> None:
         plane.nodes["n1"].crash()
         set_faults(plane.disks, {"detach": Fault(fail="device is busy")})

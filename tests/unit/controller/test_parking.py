@@ -20,7 +20,7 @@ from hamgr.controller.standby.parking import Parking, to_stay
 from hamgr.controller.state.in_flight import PARK
 from hamgr.fencer.reasons import reason
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, lent_template
+from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
 from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
 from hamgr.store.requests import Request
@@ -46,6 +46,7 @@ class Pods:
     """The watch cache, as far as parking looks at it."""
 
     driver = "disk.sandbox.hamgr.io"
+    refused = False  # an attachment to n2
 
     def __init__(self, **nodes: bool) -> None:
         """nodes: where pods of `db` are; True: parked, False: the active one."""
@@ -65,6 +66,12 @@ class Pods:
             return {"metadata": {"creationTimestamp": self.joined}, "status": {"conditions": [ready]}}
         if kind is NODE:
             return {"status": {"volumesInUse": self.in_use[name]}} if name in self.in_use else None
+        if kind is VOLUME_ATTACHMENT and self.refused:
+            return {
+                "metadata": {"name": name, "uid": "u"},
+                "spec": {"nodeName": "n2"},
+                "status": {"attachError": {"message": "no"}},
+            }
         drivers = {"data": self.driver, **self.more_disks}
         if kind is PVC and name in drivers:
             return {"spec": {"volumeName": f"pv-{name}"}}
@@ -268,7 +275,7 @@ def test_it_looks_again_when_something_has_changed_or_after_ten_seconds() -> Non
     assert not looks()
 
 
-@pytest.mark.parametrize("why", ["", "evicted", "outdated"])
+@pytest.mark.parametrize("why", ["", "evicted", "outdated", "refused its disk"])
 def test_a_standby_that_is_of_no_use_is_replaced_once_a_minute(why: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Where the node's hamgrd had looked for leftovers, nobody was asked about a pod that was there."""
     world = World.at_rest(THEN_N2.replace('image: "db:1"', "template_from: deployment/db"))
@@ -277,6 +284,7 @@ def test_a_standby_that_is_of_no_use_is_replaced_once_a_minute(why: str, monkeyp
     active, standby, pods = _pod("n1", parked=False), _pod("n2", parked=True), Pods()
     standby["metadata"]["annotations"][ANNOTATION_LENT] = "earlier" if why == "outdated" else lent_template(workload)
     standby["status"] |= {"phase": "Failed", "reason": "Evicted"} if why == "evicted" else {}
+    pods.refused = why == "refused its disk"
     monkeypatch.setattr(pods, "list", lambda *_, **__: [active, standby])
     cache: Any = pods
     parking = Parking(

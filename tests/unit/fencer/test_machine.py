@@ -70,6 +70,14 @@ def test_a_finalizer_on_a_pod_that_inert_holds_nothing_up() -> None:
     )
 
 
+def test_a_detach_that_was_refused_is_asked_for_again_while_there_is_time() -> None:
+    record, refused = a_record(phase=Phase.DETACH), replace(ATTACHED, leaving=True, error="busy", to_retry=True)
+    assert next_step(record, seen(None, refused)) == Act(Effect.RETRY_DETACH, volumes=(DISK,))
+    late = next_step(record, seen(None, refused, level_s=record.level.timeout_s))
+    assert isinstance(late, Fail)
+    assert "it says: busy" in str(late.why)
+
+
 def test_a_pod_that_came_back_is_adopted_once() -> None:
     back = PodRef("default", "db-n1", "pod-uid-2", "db")
     record = a_record(phase=Phase.DELETE)

@@ -50,7 +50,7 @@ def test_an_attachment_in_short() -> None:
         metadata={"deletionTimestamp": "now", "finalizers": ["example.com/x", "external-attacher/ebs-csi-aws-com"]},
         detachError={"message": "busy"},
     )
-    assert attachment_seen(leaving) == AttachmentSeen("va-uid", "csi-va", True, False, True, "busy")
+    assert attachment_seen(leaving) == AttachmentSeen("va-uid", "csi-va", True, False, True, "busy", to_retry=True)
 
 
 def test_only_the_attachers_own_finalizer_guards_an_attachment() -> None:

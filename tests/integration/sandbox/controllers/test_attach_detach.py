@@ -186,7 +186,12 @@ def test_attachment_outlives_a_storage_that_hangs_and_goes_when_it_answers(tmp_p
     play(tmp_path, story)
 
 
-def test_a_detach_that_fails_is_told_and_tried_again(tmp_path: Path) -> None:
+@pytest.mark.parametrize("pause_s", [1.0, 300.0])
+def test_a_detach_that_fails_is_told_and_tried_again_after_a_pause_or_a_change(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pause_s: float
+) -> None:
+    monkeypatch.setattr("hamgr_sandbox.attacher._RETRY_FIRST_S", pause_s)
+
     async def story(plane: Plane) -> None:
         volume = await crash_and_force_delete(plane)
         set_faults(plane.disks, {f"detach:{volume.handle}": Fault(fail="the array is on fire")})
@@ -199,6 +204,11 @@ def test_a_detach_that_fails_is_told_and_tried_again(tmp_path: Path) -> None:
         await until("the error is on the object", told)
         assert plane.store.holder(volume.handle) == "n1"
         set_faults(plane.disks, {})
+        if pause_s > 1:
+            await asyncio.sleep(1)
+            assert await told(), "its own complaint is no change"
+            change = {"metadata": {"annotations": {"any": "thing"}}}
+            await plane.client.patch(f"{ATTACHMENTS}/{volume.attachment_name('n1')}", change)
         await until("it is gone", lambda: _gone(plane, volume, "n1"))
 
     play(tmp_path, story)
