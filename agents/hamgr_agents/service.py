@@ -155,7 +155,8 @@ class ServiceAgent(Agent):
         pods = of_resource(via, ctx.cluster, ctx.text("resource"), namespace)  # in one request: clients are waiting
         pod = next((each for each in pods if name_of(each) == name), None)
         if pod is None or not is_ours(pod, ctx.cluster, instance):
-            return ActionResult(Ocf.ERR_GENERIC, f"there is no pod {namespace}/{name} to send clients to")
+            why = _no_master(ctx) or f"there is no pod {namespace}/{name} to send clients to"
+            return ActionResult(Ocf.ERR_GENERIC, why)
         try:
             wrong = self._service_problem(ctx, {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE})
         except (NotFound, Forbidden) as error:
@@ -277,7 +278,7 @@ class ServiceAgent(Agent):
         if not _is_active(pod):
             pod = ask_for(ctx, POD, name, namespace)
         if pod is None or not _is_active(pod):
-            return ActionResult(Ocf.NOT_RUNNING, f"pod {name} is not the one that clients are sent to")
+            return ActionResult(Ocf.NOT_RUNNING, _no_master(ctx) or f"pod {name} is not the one that clients are sent to")
         if (service := _service(ctx)) is None:
             return _gone(ctx)
         if not leads_to(self._known_slices(ctx), service, pod if is_ours_to_lead(service) else None):
@@ -398,6 +399,13 @@ def _active_instance(ctx: ActionContext) -> str:
         labels = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: resource, LABEL_NODE: ctx.node, LABEL_ROLE: ROLE_ACTIVE}
         return next(map(instance_of, access(ctx).cache.list(POD, labels=labels)), resource)
     return next((peer.instance for peer in promoted if peer.node == ctx.node), resource)
+
+
+def _no_master(ctx: ActionContext) -> str:
+    """That a set has nobody on this node to send clients to; empty: it has, or it is no set."""
+    resource = ctx.text("resource")
+    lacks = ctx.peers_of(resource) and _active_instance(ctx) == resource
+    return f"no instance of {resource} is promoted on {ctx.node}" if lacks else ""
 
 
 def _is_left_to_its_stop(ctx: ActionContext, pod: Obj) -> bool:

@@ -74,6 +74,7 @@ def test_clients_stay_where_they_are_while_nobody_knows_who_is_promoted(
     forgotten = (Peer("db:0", 0), Peer("db:1", 1))
     assert AGENT.perform("monitor", replace(on_n1, peers_of=lambda _: forgotten)).rc is Ocf.OK
     assert AGENT.perform("monitor", replace(on_n2, peers_of=lambda _: forgotten)).rc is Ocf.NOT_RUNNING
+    assert AGENT.perform("monitor", on_n2).reason == "no instance of db is promoted on n2"
 
 
 def test_of_a_service_without_a_selector_the_endpoints_are_made_here(world: ScriptedCluster, context: Context) -> None:
