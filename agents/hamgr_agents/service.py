@@ -278,7 +278,9 @@ class ServiceAgent(Agent):
         if not _is_active(pod):
             pod = ask_for(ctx, POD, name, namespace)
         if pod is None or not _is_active(pod):
-            return ActionResult(Ocf.NOT_RUNNING, _no_master(ctx) or f"pod {name} is not the one that clients are sent to")
+            return ActionResult(
+                Ocf.NOT_RUNNING, _no_master(ctx) or f"pod {name} is not the one that clients are sent to"
+            )
         if (service := _service(ctx)) is None:
             return _gone(ctx)
         if not leads_to(self._known_slices(ctx), service, pod if is_ours_to_lead(service) else None):

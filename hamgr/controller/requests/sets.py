@@ -17,7 +17,7 @@ from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.state.foresight import places
 from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
-from hamgr.controller.transition.rolling import unwatched_master
+from hamgr.controller.transition.rolling import unmanaged_with_master, unwatched_master
 from hamgr.controller.tree import tree
 from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler import schedule
@@ -83,6 +83,9 @@ def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, 
             else "a ban or a score of INFINITY keeps the role from it, or something of the set is not managed"
         )
         return Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
+    if alone := unmanaged_with_master(parts.cluster.cib(), now, before):
+        told = f"{alone} is not managed and would stay on {before.node}, without the master or what goes with it"
+        return Refusal(f"{told}. Nothing was changed: have it managed first (`hamgr why {alone}`)", Exit.UNAVAILABLE)
     for peer, score in ((before, chosen.score), (chosen, before.score)):
         state = history.set_attributes(history.node_state(paper, peer.node), promotion_score(peer.instance, score))
         paper = history.with_node_state(paper, state)

@@ -24,6 +24,7 @@ from hamgr.controller.transition.one_action import alone
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.transition.unfinished_starts import after_unfinished_starts
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.scheduler.unpack.status import read_options
@@ -157,7 +158,8 @@ class Scheduling:
             transition, limits = self._answer()
         if self._history_repair.keep(transition.actions):
             transition, limits = self._answer()
-        return transition, limits
+        cib, companions = self._timing.question(), self._cluster.companions
+        return after_unfinished_starts(cib, transition, self._schedule, companions), limits
 
     def _schedule(self, cib: Cib) -> Transition:
         return self._answers.of(schedule, cib)

@@ -10,11 +10,9 @@ import structlog
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.controller.parts import Parts
-from hamgr.controller.present import unmanaged
 from hamgr.controller.transition.refusals import Refusals
-from hamgr.controller.transition.rolling import in_turn
+from hamgr.controller.transition.rolling import in_turn, unmanaged_with_master
 from hamgr.controller.transition.staying import no_second_master, staying, to_a_replica
-from hamgr.controller.transition.ties import with_master_of
 from hamgr.executor.sets import Peer
 from hamgr.scheduler.transition import Transition
 
@@ -66,10 +64,7 @@ class SetRules:
         return chosen
 
     def _unmanaged_with(self, peer: Peer) -> str:
-        cib = self._cluster.cib()
-        here = [name for name, node in unmanaged(cib, int(self._parts.now())) if node == peer.node]
-        together = with_master_of(cib, base_of(peer.instance)) if here else ()
-        return next((name for name in here if name in together), "")
+        return unmanaged_with_master(self._cluster.cib(), int(self._parts.now()), peer)
 
     def _staying(
         self, cib: Cib, transition: Transition, resting: Collection[str]

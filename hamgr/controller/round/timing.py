@@ -11,7 +11,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import runs_well
-from hamgr.controller.transition.beside import as_being_started, beside, bound_to_unprobed, busy_with, ordered_later
+from hamgr.controller.transition.beside import as_being_started, beside, bound_to_unprobed, busy_with
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
     holds_up_others,
@@ -75,8 +75,7 @@ class Timing:
             soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}
             then = "the promotion comes before what else is to be done" if soon else ""
         awaited = (each for each in self._transitions.left_operations if each not in passed)
-        later = ordered_later(self._transitions.left_operations, self._states(), configured.cib)
-        busy = replace(busy_with(awaited, fenced, self._states(), configured), later=later)
+        busy = busy_with(awaited, fenced, self._states(), configured)
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
 

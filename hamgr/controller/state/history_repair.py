@@ -70,6 +70,9 @@ class HistoryRepair:
         """Recurring operations ended with it, and how its operations in flight ended nobody knows: those are probed."""
         for node in self._cluster_state.memberships:
             self._cluster_state.update(node, history.forget_recurring)
+            # That leader may have been about to probe a start of the one before it.
+            unseen = (entry for entry in self._cluster_state.state(node).resources if _awaits_probe(entry))
+            self._interrupted |= {(node, entry.id) for entry in unseen}
             self._forget_pending(node)
 
     def settle(self, under_way: Iterable[GraphAction] = (), fenced: Collection[str] = ()) -> None:
@@ -140,3 +143,9 @@ class HistoryRepair:
             self._cluster_state.update(node, partial(without_attributes, instance=resource))
             text = f"how the last operation on {resource} ended is not known: it counts as running on {node}"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
+
+
+def _awaits_probe(entry: ResourceHistory) -> bool:
+    """Whether it was started once, and nothing is on record of it but, at most, that a probe has begun."""
+    probes = (op.op_status == history.PENDING and op.operation == "monitor" for op in entry.ops)
+    return entry.started is not None and all(probes)

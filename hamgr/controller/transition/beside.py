@@ -17,7 +17,7 @@ from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
 from hamgr.controller.transition.graph import with_what_waits
 from hamgr.controller.transition.putting_off import without
-from hamgr.controller.transition.ties import bound_to, in_line_with, started_after
+from hamgr.controller.transition.ties import bound_to, in_line_with
 from hamgr.controller.tree import Configured
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -33,8 +33,6 @@ class Busy:
     that need something that is being stopped, promoted, demoted, moved or fenced, or are needed by it. disks: that such
     instances use. nodes: being fenced though the scheduler would not have them fenced. serving: primitives that only an
     optional order ties to those resources, and with which all is well: they are not stopped or demoted meanwhile.
-    later: primitives that are ordered after a group or clone that is being started. To the scheduler that runs once its
-    last start has begun.
     """
 
     instances: frozenset[str] = frozenset()
@@ -42,7 +40,6 @@ class Busy:
     disks: Disks = frozenset()
     nodes: frozenset[str] = frozenset()
     serving: frozenset[str] = frozenset()
-    later: frozenset[str] = frozenset()
 
     def concerns(self, action: GraphAction) -> bool:
         """Whether an action has to wait until something of this has ended. A fence waits for nothing."""
@@ -55,7 +52,7 @@ class Busy:
             return resource in self.serving
         if action.task == "notify" and action.meta.get("notify_operation") == "start":
             return resource in {base_of(instance) for instance in self.instances}
-        return action.task == "start" and (resource in self.later or bool(self.disks & uses_of(action.params)))
+        return action.task == "start" and bool(self.disks & uses_of(action.params))
 
 
 def as_being_started(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
@@ -109,16 +106,6 @@ def busy_with(
     concerned |= bound_to(configured.cib, former) if former else set()
     disks = frozenset(disk for each in started for disk in uses_of(each.params))
     return Busy(adding, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
-
-
-def ordered_later(operations: Iterable[GraphAction], states: Iterable[NodeState], cib: Cib) -> frozenset[str]:
-    """As `Busy.later`, by what earlier transitions have begun. Of a clone one instance that runs will do."""
-    starts = {(action.entry, action.node) for action in operations if action.task == "start"}
-    if not starts:
-        return frozenset()
-    active = {(e.id, state.name) for state in states if state.in_ccm for e in state.resources if history.is_active(e)}
-    first = {base_of(name) for name, _ in starts} - {base_of(name) for name, _ in active - starts}
-    return frozenset(started_after(cib, first))
 
 
 def _to_recover(states: Iterable[NodeState]) -> set[str]:

@@ -18,7 +18,9 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState, OpRecord
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.present import unmanaged
 from hamgr.controller.transition.staying import does
+from hamgr.controller.transition.ties import with_master_of
 from hamgr.controller.tree import Configured
 from hamgr.executor.sets import ALONE, PROMOTED, READS, STOPPED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -153,6 +155,13 @@ def in_turn(
             turns[name] = _without_heir(one, cib, peers[name], in_maintenance)
             told, chosen = _by_turns(cib, transition, configured, turns, schedule)
     return told, chosen, tuple(one.why for one in turns.values() if one.why and one.kept)
+
+
+def unmanaged_with_master(cib: Cib, now: int, master: Peer) -> str:
+    """Something unmanaged that would be parted from what it belongs with if the role moved; empty: nothing."""
+    here = [name for name, node in unmanaged(cib, now) if node == master.node]
+    together = with_master_of(cib, base_of(master.instance)) if here else ()
+    return next((name for name in here if name in together), "")
 
 
 def unwatched_master(peers: Iterable[Peer], in_maintenance: Callable[[str], bool]) -> tuple[Peer | None, list[Peer]]:

@@ -43,27 +43,30 @@ def in_line_with(
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
-def started_after(cib: Cib, names: Iterable[str]) -> set[str]:
-    """What a mandatory order starts after the groups and clones that these primitives are in."""
-    tops = _tops(cib)
-    own = _places(names, tops)
-    wholes = {part.id for place in own for part in tree(cib.resources[place]) if not isinstance(part, Primitive)}
-    wholes |= {tag for tag, members in cib.tags.items() if wholes.intersection(members)}
+def ordered_after(cib: Cib, names: Iterable[str]) -> dict[str, set[str]]:
+    """Of each of these primitives, what a mandatory order may have wait for the start of its group or clone; of a set
+    of resources, all others in it. Those after which nothing comes are left out."""
     orders = (each for each in cib.constraints if isinstance(each, Order) and _is_need(each, optional=False))
-    sides = (side for order in orders if order.first_action in ("", "start") for side in _sides(order))
-    return _names(
-        cib, _places((name for first, then in sides if wholes.intersection(first) for name in then), tops) - own
-    )
+    sides = [side for order in orders if order.first_action in ("", "start") for side in _sides(order)]
+    tops, found = _tops(cib) if sides else {}, {}
+    for name in names if sides else ():
+        own = _places([name], tops)
+        wholes = {part.id for place in own for part in tree(cib.resources[place]) if not isinstance(part, Primitive)}
+        wholes |= {tag for tag, members in cib.tags.items() if wholes.intersection(members)}
+        if later := _places((each for first, then in sides if wholes.intersection(first) for each in then), tops) - own:
+            found[name] = _names(cib, later)
+    return found
 
 
 def with_master_of(cib: Cib, name: str) -> set[str]:
-    """The set of that resource, and all that has to be where its promoted instance is."""
+    """The set of that resource, all that has to be where its promoted instance is, and what that has to be with."""
     tops = _tops(cib)
     own = _places([name], tops)
     needs = [each for each in cib.constraints if isinstance(each, Colocation) and _is_need(each, optional=False)]
     by_role = (each for each in needs if {each.with_rsc_role, *(one.role for one in each.sets)} & {PROMOTED, "Master"})
     followers = {dependent for primary, dependent in _ties(by_role, tops) if primary in own}
-    return _names(cib, own | with_what_waits(list(_ties(needs, tops)), followers))
+    ties = [(primary, dependent) for primary, dependent in _ties(needs, tops) if dependent not in own]
+    return _names(cib, own | with_what_precedes(ties, with_what_waits(ties, followers)))
 
 
 def circular_preferences(cib: Cib, names: Collection[str]) -> list[Colocation]:

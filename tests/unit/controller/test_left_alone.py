@@ -193,6 +193,16 @@ def test_a_restart_in_turn_does_not_take_the_master_from_an_unmanaged_service(ho
     assert (day.masters(), day.where("svc"), day.trace[-1]) == ([("db:1", "n3")], ["n3"], "start db:0@n2")
 
 
+def test_nor_from_something_unmanaged_that_its_service_has_to_be_with() -> None:
+    day = day_with("pair", "app", "colocation: {resource: svc, with: app}")
+    day.order("managed", resource="app", on=False)
+    with pytest.raises(Refusal, match="app is not managed and would stay on n2"):
+        day.order("switchover", resource="a")
+    day.order("restart", resource="a")
+    day.rest()
+    assert (day.masters(), day.where("svc")) == ([("db:0", "n2")], ["n2"])
+
+
 @pytest.mark.parametrize("order", [{"kind": "standby", "on": True}, {"kind": "ban", "resource": "a"}])
 def test_a_master_in_maintenance_keeps_its_last_replica(order: dict[str, Any]) -> None:
     day = day_with("three")

@@ -1,0 +1,73 @@
+"""What is ordered after a group or a clone waits for a start in it that is on record as under way.
+
+To the scheduler such a whole runs once its last start has begun: Pacemaker never asks it before that has ended. So it
+is asked what it would still do if these instances could not run at all. Pure: transition in, transition out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from itertools import product
+
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Location
+from hamgr.cib.records import replace
+from hamgr.cib.scores import INFINITY
+from hamgr.controller.transition.graph import walkable, with_what_waits
+from hamgr.controller.transition.ties import ordered_after
+from hamgr.scheduler.transition import GraphAction, Transition
+
+
+def after_unfinished_starts(
+    cib: Cib, transition: Transition, schedule: Callable[[Cib], Transition], companions: Callable[[str], Iterable[str]]
+) -> Transition:
+    """The transition in which starts and promotions wait for those that they cannot do without; the same object where
+    there are none. Of a clone another instance that runs will do, as far as the constraints say so.
+
+    cib: what the transition is the answer to. It has each unfinished start once more. schedule: asks the scheduler.
+    companions: the members of an instance's group.
+    """
+    pending = {(e.id, state.name) for state in cib.node_states for e in state.resources if history.is_being_started(e)}
+    ups = [action for action in transition.actions if action.kind == "rsc" and action.task in ("start", "promote")]
+    unfinished = [action for action in ups if action.task == "start" and (action.entry, action.node) in pending]
+    new = [action for action in ups if action not in unfinished]
+    later = ordered_after(cib, {base_of(action.resource) for action in unfinished}) if unfinished and new else {}
+    doubtful = [action for action in new if any(base_of(action.resource) in each for each in later.values())]
+    if not doubtful:
+        return transition
+    absent = {(member, node) for name, node in pending for member in (name, *companions(name))}
+    starts = {(action.entry, action.node) for action in new if action.task == "start"}
+    supposed = schedule(_without(cib, absent, starts - absent))
+    possible = walkable(supposed.actions, supposed.edges)
+    all_the_same = {_deed(action) for action in supposed.actions if action.id in possible}
+    needy = [action for action in doubtful if _deed(action) not in all_the_same]
+    edges = tuple(_edges(transition, unfinished, needy, later))
+    return replace(transition, edges=(*transition.edges, *edges)) if edges else transition
+
+
+def _without(cib: Cib, absent: Set[tuple[str, str]], wanted: Set[tuple[str, str]]) -> Cib:
+    """The state in which some instances run nowhere, and others are drawn to their nodes. Both: instance and node."""
+    states = tuple(
+        replace(state, resources=tuple(e for e in state.resources if (e.id, state.name) not in absent))
+        for state in cib.node_states
+    )
+    running = {(e.id, state.name) for state in states for e in state.resources if history.is_active(e)}
+    barred = {(name, node.name) for name, _ in absent for node in cib.nodes} - running - wanted
+    scores = dict.fromkeys(sorted(barred), -INFINITY) | dict.fromkeys(sorted(wanted), INFINITY)
+    rules = (Location(f"supposed-{name}-{node}", name, node=node, score=s) for (name, node), s in scores.items())
+    return replace(cib, node_states=states, constraints=(*cib.constraints, *rules))
+
+
+def _deed(action: GraphAction) -> tuple[str, str, str]:
+    """Who is promoted may be another instance for reasons of its own."""
+    return action.task, base_of(action.resource), action.node if action.task == "start" else ""
+
+
+def _edges(
+    transition: Transition, starts: Iterable[GraphAction], needy: Iterable[GraphAction], later: Mapping[str, set[str]]
+) -> Iterator[tuple[int, int]]:
+    for start, action in product(starts, needy):
+        is_ordered = base_of(action.resource) in later.get(base_of(start.resource), ())
+        if is_ordered and start.id not in with_what_waits(transition.edges, [action.id]):  # or neither would ever come
+            yield start.id, action.id
