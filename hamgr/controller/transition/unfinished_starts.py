@@ -10,12 +10,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from itertools import product
 
 from hamgr.cib import history
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Location
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.transition.graph import walkable, with_what_waits
 from hamgr.controller.transition.ties import ordered_after
+from hamgr.controller.tree import whole_of
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
@@ -55,8 +56,15 @@ def _without(cib: Cib, absent: Set[tuple[str, str]], wanted: Set[tuple[str, str]
     running = {(e.id, state.name) for state in states for e in state.resources if history.is_active(e)}
     barred = {(name, node.name) for name, _ in absent for node in cib.nodes} - running - wanted
     scores = dict.fromkeys(sorted(barred), -INFINITY) | dict.fromkeys(sorted(wanted), INFINITY)
-    rules = (Location(f"supposed-{name}-{node}", name, node=node, score=s) for (name, node), s in scores.items())
+    placed = {(_placed_as(cib, name), node): score for (name, node), score in scores.items()}
+    rules = (Location(f"supposed-{name}-{node}", name, node=node, score=s) for (name, node), s in placed.items())
     return replace(cib, node_states=states, constraints=(*cib.constraints, *rules))
+
+
+def _placed_as(cib: Cib, entry: str) -> str:
+    """By which name a location is about it. Of an anonymous clone's primitive it would be about one instance only."""
+    whole = whole_of(cib, entry) if number_of(entry) is None else None
+    return entry if whole is None else whole.id
 
 
 def _deed(action: GraphAction) -> tuple[str, str, str]:

@@ -28,6 +28,7 @@ from hamgr.fencer.records import FenceRecord
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
+HAVE_FAILED = (103, 507)
 MEMBERS = "[{id: X1, agent: dummy}, {id: X2, agent: dummy}]"
 SHAPES = {
     "primitive": "{id: X, agent: dummy}",
@@ -242,7 +243,7 @@ def play(day: OrderedDay, chance: Random) -> list[str]:
     return day.violations + found
 
 
-@pytest.mark.parametrize("seed", long_after(12, range(FIRST, FIRST + COUNT)))
+@pytest.mark.parametrize("seed", long_after(12, dict.fromkeys((*HAVE_FAILED, *range(FIRST, FIRST + COUNT)))))
 def test_orders_hold_in_what_is_executed(seed: int) -> None:
     chance = Random(seed)
     day = some_day(chance)
@@ -272,6 +273,15 @@ def test_a_start_that_leaders_have_left_is_waited_for(leaders: int) -> None:
         day.advance()
         day.advance()
     day.hold("start x2")
+    assert day.where("y") == []
+
+
+def test_no_instance_of_a_clone_will_do_while_all_are_being_started() -> None:
+    day = OrderedDay("group", {"x": "clone", "y": "primitive"}, [Order("x", "y")])
+    day.until(lambda: len([op for op in day.ops("start") if op.resource == "x1"]) == 2)
+    day.slow_ops = [op for op in day.ops("start") if op.resource == "x1"]
+    day.leave("event")
+    day.rest()
     assert day.where("y") == []
 
 
