@@ -49,6 +49,7 @@ class Incident:
     nothing has failed.
 
     data: what is known about acknowledged writes; data_certain: whether that is that none was lost.
+    unwatched: a node with resources was lost during a maintenance, so that there may be outages that are not on record.
     """
 
     id: int
@@ -62,6 +63,7 @@ class Incident:
     data: str
     data_certain: bool
     over: bool
+    unwatched: bool = False
 
     @property
     def took_s(self) -> float:

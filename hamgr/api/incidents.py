@@ -76,6 +76,10 @@ class _Story:
         return bool(self.lost or self.ailing) or any(noted.task == "monitor" for noted in self.failures)
 
     @property
+    def is_unwatched(self) -> bool:
+        return any(noted.event.data.get("maintenance") for noted in self.lost.values())
+
+    @property
     def decisions(self) -> list[Decision]:
         return [_decision(noted.event) for noted in self.of("decision")]
 
@@ -241,6 +245,7 @@ def _told(story: _Story, first: _Noted) -> Incident:
         data=data,
         data_certain=certain,
         over=not pending and all(outage.until or outage.meant for outage in outages),
+        unwatched=story.is_unwatched,
     )
 
 
@@ -455,7 +460,7 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
     proved = {fence.target: fence for fence in story.fences if fence.outcome == "succeeded"}
     unproved = dict.fromkeys(fence.target for fence in story.fences if fence.target not in proved)
     if not outages and not story.fences:
-        return "No application was interrupted.", True
+        return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
     if unproved:
         text = f"Not known yet: nothing has proved that {' and '.join(unproved)} cannot write any more."
         return (

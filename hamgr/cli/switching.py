@@ -153,8 +153,12 @@ def _refused(store: Store, order: Switched, since: float) -> str:
 def _outage_s(store: Store, done: Switched, since: float) -> float | None:
     """For how long nobody took writes, by what the cluster has told: from the first thing that was stopped or demoted
     until the promotion, and what was started beside the new master. None: nothing of it is on record."""
-    ends, begins = [], []
+    ends, begins, decided = list[float](), list[float](), list[float]()
     for at, event in _events(store, since):
+        if event.code == "decision":
+            decided.append(at)
+        elif event.code == "leader" and not begins:  # what the last one had begun is not on record
+            ends += decided
         task = event.data.get("task") if event.code == "operation" else ""
         if task in ("stop", "demote"):
             ends.append(at - float(event.data.get("took_ms", 0)) / 1000)

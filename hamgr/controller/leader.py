@@ -319,10 +319,13 @@ class Leader:
             self._transitions.reschedule(f"node {node} is {BECAME.get(now, now)}")
 
     def _what_is_lost(self, node: str) -> dict[str, Any]:
-        """What ran on a node, when it was certainly alive for the last time, and by whose word, if that is known."""
+        """What ran on a node, when it was certainly alive for the last time, and by whose word, if that is known; and
+        whether there is a maintenance, in which not all that comes of it is seen."""
         sign = self._observations.last_sign(node)
         heard = {} if sign is None else {"heard_at": round(self._now() - sign[0], 3), "heard_by": sign[1]}
-        return {**heard, "resources": running_on(self._cluster.cib(), node, int(self._now()))}
+        unwatched = self._cluster.options().maintenance or any(map(self._cluster.in_maintenance, self._cluster.nodes))
+        resources = running_on(self._cluster.cib(), node, int(self._now()))
+        return {**heard, "resources": resources, **({"maintenance": True} if unwatched and resources else {})}
 
     def _expire_overrides(self) -> None:
         kept = self._cluster_state.overrides.expire(self._now())

@@ -72,10 +72,10 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
     """The questions of three in the morning."""
     end = f"over after {span(incident.took_s)}" if incident.over else "NOT over"
     yield "when", [f"{day_and_time(incident.began, zone)}, {end}"]
-    yield (
-        "outage",
-        [told_outage(one, zone) for one in incident.outages] or ["none: nothing that served was interrupted"],
-    )
+    outages = [told_outage(one, zone) for one in incident.outages]
+    if incident.unwatched:
+        outages.append("not known of what was in maintenance: nothing is monitored or recovered then")
+    yield "outage", outages or ["none: nothing that served was interrupted"]
     if parts := phases(incident):
         took: dict[str, float] = {}
         for part in parts:
@@ -101,7 +101,7 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None) -> st
 def outage_in_short(incident: Incident) -> str:
     """The longest outage, as a word or two."""
     if not incident.outages:
-        return "none"
+        return "not known" if incident.unwatched else "none"
     if not incident.over:
         return "not over"
     took = [outage.took_s for outage in incident.outages if outage.took_s is not None]

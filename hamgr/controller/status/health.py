@@ -26,7 +26,7 @@ from hamgr.controller.fencing.advice import about_unclean_node
 from hamgr.controller.status.causes import MEND, TRIED_AGAIN
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import Lasting
-from hamgr.controller.status.leaves import primitives
+from hamgr.controller.status.leaves import SERVICE, primitives
 from hamgr.controller.status.replica_health import of_replicas, unwatched_masters
 from hamgr.controller.status.resource_health import of_orphan, of_resource
 from hamgr.executor.ocf import Ocf
@@ -74,11 +74,18 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
         yield Finding("node-offline", _offline(node), node=name)
     if node.maintenance and not doc.maintenance:
         text = f"node {name} is in maintenance: nothing is started, stopped, monitored or fenced there"
-        text += unwatched_masters(doc, name)
+        text += _unwatched_services(doc, name) + unwatched_masters(doc, name)
         yield Finding("node-maintenance", f"{text}; end it with `hamgr maintenance off {name}`", node=name)
     if node.standby_onfail:
         text = f"node {name} is in standby because an action with on-fail=standby has failed there"
         yield Finding("node-standby-onfail", f"{text}; mend the cause, then `hamgr cleanup --node {name}`", node=name)
+
+
+def _unwatched_services(doc: StatusDoc, node: str) -> str:
+    """A Service for reads follows the replicas on all nodes, by a monitor that is on record on one."""
+    has_sets = any(top.promotable for top in doc.resources)
+    names = [leaf.id for leaf in doc.leaves() if has_sets and leaf.agent == SERVICE and node in leaf.nodes]
+    return f", the clients of {', '.join(names)} are sent to no other pod" if names else ""
 
 
 def _offline(node: NodeStatus) -> str:

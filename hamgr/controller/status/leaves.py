@@ -9,6 +9,7 @@ from hamgr.api.status import (
 )
 from hamgr.cib.instances import base_of
 
+SERVICE = "hamgr:service"
 REPLICATED = "hamgr:mariadb-replicated"
 
 

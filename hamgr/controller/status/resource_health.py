@@ -27,14 +27,12 @@ from hamgr.controller.status.causes import (
 )
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import RECOVERY_S, Lasting
-from hamgr.controller.status.leaves import down_in, has_promoted, is_down, primitives, runs_at_all
+from hamgr.controller.status.leaves import SERVICE, down_in, has_promoted, is_down, primitives, runs_at_all
 from hamgr.kube.objects import pod_name
 
 PARKING_S = 25.0
 """Seconds for which a pod that is being parked is no finding: a second attempt 10 s after the first, then the kubelet's
 next report of the disk, 10 s later at most, and some for the pod itself."""
-
-_SERVICE = "hamgr:service"
 
 
 def of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -140,7 +138,7 @@ def _is_leaving(leaf: ResourceStatus, insight: Insight) -> bool:
 def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> str:
     """Where only Services are down: which disabled resource they go with; empty: none. Anything else that is down for
     want of a disabled resource may have been overlooked, and is critical."""
-    if any(leaf.agent != _SERVICE for leaf in down):
+    if any(leaf.agent != SERVICE for leaf in down):
         return ""
     needed = {name for leaf in down if leaf.id in insight.accounts for name in needed_by(insight.accounts[leaf.id])}
     parts = ((top, part) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)

@@ -10,7 +10,15 @@ import pytest
 from hamgr.api.events import Event
 from hamgr.api.incidents import incidents, text_of
 from hamgr.api.status import FenceStatus, FenceStep, Finding, NodeStatus, StatusDoc
-from hamgr.cli.render.incident import phases, render_incident, render_list, told_outage, what_next
+from hamgr.cli.render.incident import (
+    answers,
+    outage_in_short,
+    phases,
+    render_incident,
+    render_list,
+    told_outage,
+    what_next,
+)
 from hamgr.cli.render.incident_html import page
 
 NOON = 1_797_595_200.0
@@ -105,6 +113,15 @@ def test_an_order_in_the_middle_of_a_recovery_is_not_the_cause_of_its_rest():
     log.add(40, "operation", "start of copy:1 on n2 failed", "error", "n2", "copy:1", task="start", rc=1)
     log.ended(41)
     assert [one.cause for one in incidents(log.events, [fence(11.02)])] == ["node n1 fell silent"]
+
+
+def test_in_maintenance_it_is_not_known_that_nothing_was_interrupted():
+    log = Log()
+    log.add(11, "node", "node n1 fell silent", "warning", "n1", maintenance=True)
+    (one,) = incidents(log.events, [])
+    told = {title: texts[0] for title, texts in answers(one, StatusDoc("test"))}
+    assert told["outage"].startswith("not known of what was in maintenance")
+    assert (told["data"], outage_in_short(one)) == ("Nothing was moved.", "not known")
 
 
 def test_where_the_time_went():

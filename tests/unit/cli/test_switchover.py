@@ -125,3 +125,5 @@ def test_the_old_masters_return_is_no_part_of_the_outage(monkeypatch: pytest.Mon
     events = [(at, Event("", "operation", "", resource=r, node=n, data={"task": task})) for at, task, r, n in done]
     monkeypatch.setattr(switching, "_events", lambda *_: events)
     assert switching._outage_s(None, Switched("db:1", "n2", "db:0"), 0.0) == 3
+    events[:0] = [(-5, Event("", "decision", "")), (0, Event("", "leader", ""))]
+    assert switching._outage_s(None, Switched("db:1", "n2", "db:0"), 0.0) == 9, "it may have begun under the last one"

@@ -327,3 +327,12 @@ def test_why_has_advice_for_a_database_whose_service_is_disabled() -> None:
     day.order("target-role", resource="svc", role="Stopped")
     told = what_helps(run(day.cluster.cib(), int(day.time), explain=True), "a")
     assert {"hamgr enable svc", "n1: hamgr clear a n1"} <= set(told)
+
+
+def test_a_maintenance_names_the_service_that_follows_no_replica_meanwhile() -> None:
+    day = day_with("pair", "reads")
+    (node,) = day.where("reads")
+    day.order("maintenance", node=node, on=True)
+    day.rest()
+    (told,) = (each.text for each in Desk(day).look().findings if each.code == "node-maintenance")
+    assert "reads are sent to no other pod" in told
