@@ -218,8 +218,8 @@ class Run:
             self._power_on()
         else:
             effects.carry_out(self._around.kube, self.record, act, seen)
-        if act.effect in (Effect.REMOVE_IN_USE, Effect.MARK_IN_USE):
-            self._rest(self._pause_s)  # a living kubelet may put it back: do not fight it in a tight loop
+        if act.effect in (Effect.REMOVE_IN_USE, Effect.MARK_IN_USE, Effect.RETRY_DETACH):
+            self._rest(self._pause_s)  # a living kubelet may put it back, or a webhook refuse it: no tight loop then
             self._pause_s = min(self._pause_s * 1.4, LONGEST_PAUSE_S)
 
     def _power_on(self) -> None:

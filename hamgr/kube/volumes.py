@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.kube.errors import Conflict, KubeError, NotFound
+from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     ANNOTATION_LEADER,
@@ -286,13 +286,13 @@ def delete_attachment(kube: Kube, name: str, uid: str, revision: str) -> None:
 
 
 def have_retried(kube: Kube, name: str, uid: str, revision: str) -> None:
-    """Have the attacher repeat now what the driver has refused. Raises KubeError.
+    """Have the attacher repeat now what the driver has refused, if the API server lets us: nothing hangs on it.
 
     By itself it pauses twice as long after each error, up to five minutes; any other change of the attachment ends the
     pause (external-attacher, `shouldEnqueueVAChange`). uid, revision: nothing is done if it has changed since.
     """
     metadata = {"uid": uid, "resourceVersion": revision, "annotations": {ANNOTATION_RETRIED: _retry_mark()}}
-    with suppress(NotFound, Conflict):
+    with suppress(KubeError):
         kube.patch_merge(VOLUME_ATTACHMENT.path(name), {"metadata": metadata})
 
 

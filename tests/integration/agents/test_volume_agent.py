@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from fixtures.scripted_cluster import ScriptedCluster
@@ -19,6 +20,7 @@ from hamgr_agents.volume import VolumeAgent
 from hamgr.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.cache import Cache
+from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.host import DiskView, HostView
 from hamgr.kube.objects import (
@@ -590,6 +592,8 @@ def test_who_waits_for_what_the_driver_has_refused_ends_the_attachers_pause_now_
     assert retried_by(990.0) == ""
     report(world.kube, volume, **{error: "try again later"})
     assert [retried_by(at) for at in (1001.0, 1009.0, 1011.0)] == ["1000", "1000", "1010"]
+    monkeypatch.setattr(Kube, "patch_merge", Mock(side_effect=Forbidden(403, "Forbidden", "a webhook denies it")))
+    assert retried_by(1021.0) == "1010", "it waits as it would have"
 
 
 def test_a_pod_alone_does_not_show_that_its_disk_is_there(world: ScriptedCluster, context: Context) -> None:
