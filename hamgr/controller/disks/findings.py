@@ -186,7 +186,7 @@ def changed_templates(
     """Instances that run by a template which was changed since: nothing restarts them, and their next start, after a
     failure say, brings the change with it."""
     for pod in pods:
-        source = lenders.get(labels_of(pod).get(LABEL_RESOURCE, ""))
+        source = lenders.get(instance_of(pod))
         lent, workload = annotations_of(pod).get(ANNOTATION_LENT), workloads.get(source) if source else None
         ours = labels_of(pod).get(LABEL_CLUSTER) == cluster and has_run(pod) and not has_ended(pod)
         if source is None or workload is None or not ours or not lent or lent == lent_template(workload):

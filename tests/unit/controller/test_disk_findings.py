@@ -135,6 +135,9 @@ def test_a_template_that_has_changed_since_the_start_is_told() -> None:
     )
     parked = pod | {"status": {"phase": "Pending"}}
     assert list(changed_templates([parked], {"db": source}, {source: workload("db:2")}, "c")) == [], "it is replaced"
+    pod["metadata"]["labels"]["hamgr.io/instance"] = "1"
+    (found,) = changed_templates([pod], {"db:1": source}, {source: workload("db:2")}, "c")
+    assert found.text.endswith("`hamgr restart db`, or when db:1 next starts anyway")
 
 
 def cib(resources: str) -> Cib:
