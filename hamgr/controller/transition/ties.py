@@ -43,11 +43,12 @@ def in_line_with(
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
-def ordered_after(cib: Cib, names: Iterable[str]) -> dict[str, set[str]]:
+def ordered_after(cib: Cib, names: Iterable[str], kind: str = "") -> dict[str, set[str]]:
     """Of each of these primitives, what a mandatory order may have wait for the start of its group or clone; of a set
-    of resources, all others in it. Those after which nothing comes are left out."""
+    of resources, all others in it. Those after which nothing comes are left out. kind: of such orders alone."""
     orders = (each for each in cib.constraints if isinstance(each, Order) and _is_need(each, optional=False))
-    sides = [side for order in orders if order.first_action in ("", "start") for side in _sides(order)]
+    chosen = (order for order in orders if order.first_action in ("", "start") and kind in ("", *_kinds(order)))
+    sides = [side for order in chosen for side in _sides(order)]
     tops, found = _tops(cib) if sides else {}, {}
     for name in names if sides else ():
         own = _places([name], tops)

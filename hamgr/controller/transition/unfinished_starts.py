@@ -32,17 +32,19 @@ def after_unfinished_starts(
     pending = {(e.id, state.name) for state in cib.node_states for e in state.resources if history.is_being_started(e)}
     ups = [action for action in transition.actions if action.kind == "rsc" and action.task in ("start", "promote")]
     unfinished = [action for action in ups if action.task == "start" and (action.entry, action.node) in pending]
-    new = [action for action in ups if action not in unfinished]
-    later = ordered_after(cib, {base_of(action.resource) for action in unfinished}) if unfinished and new else {}
+    absent = {(member, node) for name, node in pending for member in (name, *companions(name))}
+    new = [action for action in ups if action.task == "promote" or (action.entry, action.node) not in absent]
+    names = {base_of(action.resource) for action in unfinished if new}
+    later = ordered_after(cib, names) if names else {}
     doubtful = [action for action in new if any(base_of(action.resource) in each for each in later.values())]
     if not doubtful:
         return transition
-    absent = {(member, node) for name, node in pending for member in (name, *companions(name))}
     starts = {(action.entry, action.node) for action in new if action.task == "start"}
-    supposed = schedule(_without(cib, absent, starts - absent))
+    supposed = schedule(_without(cib, absent, starts))
     possible = walkable(supposed.actions, supposed.edges)
     all_the_same = {_deed(action) for action in supposed.actions if action.id in possible}
-    needy = [action for action in doubtful if _deed(action) not in all_the_same]
+    in_turn = set[str]().union(*ordered_after(cib, names, kind="serialize").values())  # they need nothing, and wait
+    needy = [action for action in doubtful if _deed(action) not in all_the_same or base_of(action.resource) in in_turn]
     edges = tuple(_edges(transition, unfinished, needy, later))
     return replace(transition, edges=(*transition.edges, *edges)) if edges else transition
 

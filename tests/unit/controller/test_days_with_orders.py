@@ -311,3 +311,27 @@ def test_what_can_do_without_a_group_is_recovered_during_its_start(order: str) -
     day.sick.add(("y", *day.where("y")))
     day.rest()
     assert (len(day.where("y")), day.sick) == (1, set())
+
+
+def test_what_is_serialized_with_a_group_waits_though_it_needs_nothing() -> None:
+    day = OrderedDay("group", {"x": "group", "y": "primitive"}, [], "order: {first: x, then: y, kind: Serialize}")
+    day.hold("start x2")
+    day.leave("event")
+    day.rest()
+    assert day.where("y") == []
+
+
+def test_the_rest_of_a_group_whose_start_is_made_again_does_not_wait_for_a_spare_instance() -> None:
+    day = OrderedDay("group", {"x": "clone"}, [Order("x", "a", symmetrical=False)])
+    day.rest()
+    both = {("x1", node := day.where("x1")[0]), ("db", *day.where("db"))}
+    day.sick.add(("x1", node))
+    day.hold("start x1", node)
+    day.sick.add(("db", *day.where("db")))
+    day.after("stop db")
+    day.until(lambda: bool(day.ops("start", "db")))
+    day.truth |= both
+    day.coming_up |= both
+    day.leave("leader")
+    day.hold("start x1", node)
+    assert day.where("svc")
