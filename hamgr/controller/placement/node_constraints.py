@@ -194,13 +194,13 @@ def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: da
 
 
 def _without_node(cib: Cib, now: datetime | int) -> set[str]:
-    """The top resources of which some primitive is given no node; of a clone all of them, since each is for a node."""
+    """The top resources of which some primitive is given no node; of a clone one of each instance."""
     return {rsc.id for rsc in run(cib, now).resources if _is_left_out(rsc)}
 
 
 def _is_left_out(rsc: entities.Resource) -> bool:
-    unassigned = (leaf.assigned_to is None for leaf in rsc.leaves())
-    return all(unassigned) if rsc.is_clone() else any(unassigned)
+    wholes = rsc.children if rsc.is_clone() else [rsc]
+    return all(any(leaf.assigned_to is None for leaf in whole.leaves()) for whole in wholes)
 
 
 def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[Any]) -> tuple[str, str] | None:

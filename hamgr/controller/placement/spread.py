@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator, Mapping
 from hamgr.cib import history, scores
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of, number_of
-from hamgr.cib.model import Cib, Clone, Location, Node, NodeState, NvSet, Primitive, Resource
+from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resource
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
@@ -42,12 +42,11 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
     names = {part.id for part in tree(clone)}
     closed = {node.name for node in cib.nodes if _is_in(node, "maintenance")}
     closed -= _hosts(cib, names) if closed else set()  # what is there stays, and nothing comes
-    closed |= {state.name for state in cib.node_states if _is_given_up(state, clone, cib)}
     for resource, nodes in barred.items():
         if base_of(resource) in names and not set(usable) <= set(nodes):  # what can be nowhere says nothing of nodes
             closed |= set(nodes)
     places = len(set(usable) - closed) or 1
-    needed = -(-len(numbers(clone, cib)) // places)
+    needed = max([-(-len(numbers(clone, cib)) // places), *_room_for_the_failed(clone, cib, set(usable) - closed)])
     ours = f"{clone.id}-spread"
     meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
@@ -55,15 +54,28 @@ def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str
     return replace(clone, meta=(NvSet((("clone-node-max", str(most)), (NO_SHUFFLE, "true")), ours, INFINITY), *meta))
 
 
-def _is_given_up(state: NodeState, clone: Clone, cib: Cib) -> bool:
-    """Whether an instance has reached its migration-threshold on a node, and no other one is there."""
-    counts = history.fail_counts(state).items()
-    leaving = {number_of(name) for name, count in counts if 0 < _threshold(clone, base_of(name), cib) <= count}
-    if not leaving:
-        return False
+def _room_for_the_failed(clone: Clone, cib: Cib, nodes: Collection[str]) -> Iterator[int]:
+    """Of each instance that has reached its migration-threshold somewhere, how many one of the other nodes has to take.
+
+    Only while the set has no master, since its disk may be awaited, and for as long as it runs where it has got to
+    then: beside another one a replica is no second copy, and it would be stopped at each failure-timeout.
+    """
+    given_up: dict[int | None, set[str]] = defaultdict(set)
+    for state in cib.node_states:
+        for name, count in history.fail_counts(state).items():
+            if 0 < _threshold(clone, base_of(name), cib) <= count:
+                given_up[number_of(name)].add(state.name)
     names = {part.id for part in tree(clone)}
-    active = (entry.id for entry in state.resources if base_of(entry.id) in names and history.is_active(entry))
-    return leaving.issuperset(map(number_of, active))
+    entries = (
+        (state.name, entry) for state in cib.node_states if given_up and state.in_ccm for entry in state.resources
+    )
+    active = [(node, entry) for node, entry in entries if base_of(entry.id) in names and history.is_active(entry)]
+    placed = {(node, number_of(entry.id)) for node, entry in active}
+    has_master = any(history.was_promoted(entry) for _, entry in active)
+    for number, failed_on in given_up.items():
+        left = set(nodes) - failed_on
+        if left and (not has_master or any((node, number) in placed for node in left)):
+            yield 1 + min(sum(there == node and other != number for there, other in placed) for node in left)
 
 
 def _threshold(clone: Clone, primitive: str, cib: Cib) -> int:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
+from hamgr.cib import history
 from hamgr.cli.render.why import render
 from hamgr.cli.why import what_helps
 from hamgr.controller.requests.refusal import Refusal
@@ -228,10 +231,19 @@ def test_an_instance_that_cannot_be_started_on_its_node_is_started_beside_anothe
     assert day.trace == ["stop db:1@n3", "stop disk:1@n3", "start disk:1@n2", "start db:1@n2"], "the master stays"
 
 
-@pytest.mark.parametrize("threshold", [1, 2])
-def test_so_is_one_that_has_reached_its_threshold_and_no_other(threshold: int) -> None:
-    day = day_with("three", f"threshold {threshold}")
+def test_not_so_beside_a_master_that_serves() -> None:
+    day = day_with("three", "threshold 1")
     day.sick.add(("db:1", "n3"))
     findings(day)
-    assert (("db:1", "n3") in day.truth) == (threshold == 2)
-    assert "db:1" in dict(day.truth)
+    assert day.where("db:1") == []
+
+
+def test_a_cordoned_node_is_used_where_only_the_disks_could_be_on_another() -> None:
+    day = day_with("pair", "threshold 2")
+    day.order("standby", node="n1", on=True)
+    day.cordoned.add("n2")
+    for instance in ("db:0", "db:1"):
+        day.cluster_state.update("n3", partial(history.set_attributes, values={f"fail-count-{instance}#start_0": "9"}))
+    day.sick.add(("db:0", "n2"))
+    findings(day)
+    assert [node for _, node in day.masters()] == ["n2"]
