@@ -3,9 +3,12 @@ nothing that is to run needs its room."""
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
+
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
+from hamgr.kube.parked import is_known_to_controller
 from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
 from hamgr.kube.volumes import (
     Attachment,
@@ -17,6 +20,7 @@ from hamgr.kube.volumes import (
     in_use,
     note_let_go,
     note_not_attached,
+    users_of_claim,
     written_sources,
 )
 from hamgr_agents.observation import access, ask_for, dead_mount, look_up, volume_behind
@@ -41,8 +45,12 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
         except (NotFound, UnusableVolume) as error:
             return error.message
         found = attachments(access(ctx).kube, volume)
-        if any(a.attached and not a.leaving and a.node != ctx.node for a in found):
-            return ""
+        if held := next((a for a in found if a.attached and not a.leaving and a.node != ctx.node), None):
+            there = (pod for pod in access(ctx).cache.list(POD, namespace) if node_of(pod) == held.node)
+            users = users_of_claim(there, namespace, claim)
+            if is_known_to_controller(access(ctx).kube, held, volume.pv, users, datetime.now(UTC)):
+                return ""
+            return f"kube-controller-manager has not told yet that it knows {volume.pv} to be on {held.node}"
     return "no ReadWriteOnce claim of it is attached to another node, so it would start at once"
 
 

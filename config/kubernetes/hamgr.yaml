@@ -242,7 +242,8 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [patch]
-  # Only with nodes on which no hamgrd looks at disks: whether a kubelet refuses a parked pod its disk after a reboot.
+  # Whether Kubernetes knows where a disk is: without that, a standby is parked four minutes after each move. And whether
+  # a kubelet refuses a parked pod its disk after a reboot.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]

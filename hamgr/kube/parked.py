@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime
 
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -31,11 +32,13 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import find, grace_of, has_run, is_removed_by_force, node_of
-from hamgr.kube.volumes import attached_pv, claims_of
+from hamgr.kube.volumes import Attachment, attached_pv, claims_of
 
 PATIENCE_S = 0.2
 """For how long a kubelet may take to let a pod go of which it has started nothing; then it goes by force. One that
 waits for its next two looks at the containers would hold up a failover for one to two seconds."""
+
+_CATCHES_UP_S = 240  # a minute each: its watch's pause, its new list, its look for deleted pods and at attachments
 
 Disks = Collection[tuple[str, str]]
 """(namespace, claim)"""
@@ -106,12 +109,33 @@ def why_refused(kube: Kube, pod: Obj) -> str:
 
     Raises KubeError.
     """
-    chosen = f"involvedObject.uid={uid_of(pod)},reason=FailedMount"
-    try:
-        events = kube.list(EVENT.collection(namespace_of(pod)), field_selector=chosen).items
-    except Forbidden:
-        return ""
+    events = _events(kube, pod, "FailedMount", by="uid")
     return next((said for event in events if "WaitForAttach failed" in (said := str(event.get("message")))), "")
+
+
+def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, users: Iterable[Obj], now: datetime) -> bool:
+    """Whether the attach-detach controller knows of an attachment, and so gives the disk to no other node. users: the
+    pods that it is for. Raises KubeError.
+
+    A controller whose watch was broken during a failover, by a restart of the API server say, goes by the former pod
+    for a minute or two, and then picks any of the nodes that have a pod for the disk. That it has taken an attachment
+    over it tells by an event. Where none comes, or may be read, time has to do.
+    """
+    made = datetime.fromisoformat(attachment.created_at)
+    if (now - made).total_seconds() >= _CATCHES_UP_S:
+        return True
+    events = (event for pod in users for event in _events(kube, pod, "SuccessfulAttachVolume", by="name"))
+    times = (event.get("lastTimestamp") for event in events if f'"{pv}"' in str(event.get("message")))
+    return any(at and datetime.fromisoformat(at) >= made for at in times)
+
+
+def _events(kube: Kube, pod: Obj, reason: str, *, by: str) -> list[Obj]:
+    """by: `uid`, or `name` for those of its predecessors as well. None where they may not be read."""
+    chosen = f"involvedObject.{by}={pod['metadata'][by]},reason={reason}"
+    try:
+        return list(kube.list(EVENT.collection(namespace_of(pod)), field_selector=chosen).items)
+    except Forbidden:
+        return []
 
 
 def _found(kube: Kube, path: str) -> Obj | None:

@@ -205,6 +205,7 @@ class Attachment:
     attach_error: str = ""
     detach_error: str = ""
     deleted_at: str = ""  # RFC 3339, by the API server's clock
+    created_at: str = ""  # likewise
     retried: str = ""
 
     @property
@@ -234,6 +235,7 @@ def attachment_of(va: Mapping[str, Any]) -> Attachment:
         attach_error=str((status.get("attachError") or {}).get("message") or ""),
         detach_error=str((status.get("detachError") or {}).get("message") or ""),
         deleted_at=str(va["metadata"].get("deletionTimestamp") or ""),
+        created_at=str(va["metadata"].get("creationTimestamp") or ""),
         retried=annotations_of(va).get(ANNOTATION_RETRIED, ""),
     )
 

@@ -19,7 +19,7 @@ from hamgr.controller.placement.node_constraints import SHARED, NodeRule
 from hamgr.controller.transition.disk_order import disks_of, holds_disk, uses_of
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import FINALIZER, POD, PV, PVC, Obj, name_of, namespace_of
+from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
 from hamgr.scheduler.unpack.status import unpack
 
 
@@ -46,6 +46,7 @@ class Disks:
         yield from findings.busy_workloads(lent_by, self._workloads.known())
         yield from findings.missing_workloads(lent_by, self._workloads.missing())
         yield from findings.doubled_disks(disks, cache.list(PV))
+        yield from findings.attached_twice(disks, cache.list(VOLUME_ATTACHMENT))
         yield from findings.shared_disk_findings(self.shared(cib))
 
     def notices(self, cib: Cib) -> Iterator[Finding]:

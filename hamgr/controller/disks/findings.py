@@ -25,7 +25,16 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
-from hamgr.kube.volumes import SINGLE_WRITER, UnusableVolume, Volume, before_scaling, claims_of, volume_of
+from hamgr.kube.volumes import (
+    SINGLE_WRITER,
+    UnusableVolume,
+    Volume,
+    attached_pv,
+    attachment_of,
+    before_scaling,
+    claims_of,
+    volume_of,
+)
 
 RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'`"""
 
@@ -167,6 +176,26 @@ def doubled_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]], pvs: It
                     f"{own.driver}, handle {own.handle}): delete all but one"
                 )
                 yield Finding("disk-doubled", text)
+
+
+def attached_twice(
+    claims: Mapping[Claim, tuple[Obj | None, Obj | None]], attachments: Iterable[Obj]
+) -> Iterator[Finding]:
+    """Disks for one writer that their driver has attached to several nodes: all that keeps a parked pod from running is
+    that it does not."""
+    nodes: dict[str, list[str]] = {}
+    for va in attachments:
+        if (found := attachment_of(va)).attached and not found.leaving:
+            nodes.setdefault(attached_pv(va), []).append(found.node)
+    for claim, (pvc, pv) in claims.items():
+        modes = set(((pvc or {}).get("spec") or {}).get("accessModes") or ())
+        if pv is not None and modes <= SINGLE_WRITER and len(there := nodes.get(name_of(pv), [])) > 1:
+            text = (
+                f"the disk of claim {'/'.join(claim)} is attached to {' and '.join(sorted(there))} at once, so that "
+                "two could write to it: delete the VolumeAttachment of the node without its pod (`kubectl get "
+                "volumeattachments`). A driver that allows this does not belong in `fencing.drivers`"
+            )
+            yield Finding("disk-attached-twice", text, CRITICAL)
 
 
 def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:

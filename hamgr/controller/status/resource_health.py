@@ -210,6 +210,7 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
         node = insight.unwarmed[leaf.id]
         text = (
             f"{leaf.id} has no warm pod on {node}: a failover takes up to 10 s longer; image, resources, taints there?"
+            " For minutes after a move it may also wait for kube-controller-manager"
         )
         yield Lasting(
             Finding(

@@ -120,3 +120,9 @@ def disk(tmp_path: Path) -> Iterator[DiskStore]:
     finally:
         store.close()
         blockdev.unmount_lazily(tmp_path / "disk")
+
+
+@pytest.fixture(autouse=True)
+def controller_is_known_to_know(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The scripted attach-detach controller writes no events, for which a standby would wait."""
+    monkeypatch.setattr("hamgr.kube.parked._CATCHES_UP_S", 0)

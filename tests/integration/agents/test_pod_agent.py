@@ -418,7 +418,7 @@ def test_a_finalizer_on_a_pod_that_has_ended_holds_up_neither_its_stop_nor_a_sta
     path = POD.path("db-n1", "default")
     world.kube.patch_merge(path, {"metadata": {"finalizers": ["example.com/hold"]}})
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
-    assert agent.perform("monitor", context("db", "n1", template=PLAIN)).rc is Ocf.NOT_RUNNING
+    wait_until(lambda: agent.perform("monitor", context("db", "n1", template=PLAIN)).rc is Ocf.NOT_RUNNING)
     assert agent.perform("start", context("db", "n2", template=PLAIN)).rc is Ocf.OK
     world.kube.patch_merge(path, {"metadata": {"finalizers": None}})
 
@@ -841,6 +841,29 @@ def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Cont
     assert uid_of(active) == uid_of(standby)
     assert "hamgr.io/parked" not in annotations_of(active)
     assert [(a.node, a.attached) for a in attachments(world.kube, volume)] == [("n2", True)]
+
+
+def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """On a real cluster it attached the disk to the standby's node as well. An event of an earlier stay is no news."""
+    world.add_volume("data")
+    monkeypatch.setattr("hamgr.kube.parked._CATCHES_UP_S", 240)
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+
+    def parked_after(pv: str, year: int) -> ActionResult:
+        about = {"kind": "Pod", "namespace": "default", "name": "db-n1"}
+        event = {"metadata": {"name": f"{pv}-{year}"}, "involvedObject": about, "reason": "SuccessfulAttachVolume"}
+        told = {
+            "message": f'AttachVolume.Attach succeeded for volume "{pv}" ',
+            "lastTimestamp": f"{year}-01-01T00:00:00Z",
+        }
+        world.kube.post(EVENT.collection("default"), event | told)
+        return agent.perform("park", context("db", "n2", template=WITH_DISK))
+
+    for refused in (parked_after("pv-data", 2020), parked_after("pv-other", 2999)):
+        assert refused.reason.endswith("kube-controller-manager has not told yet that it knows pv-data to be on n1")
+    assert parked_after("pv-data", 2999).rc is Ocf.OK
 
 
 def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(

@@ -13,6 +13,7 @@ from hamgr.cib.model import Cib
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.disks.care import finalizer_orders, freed_claims, kept_claims, unmanaged
 from hamgr.controller.disks.findings import (
+    attached_twice,
     busy_workloads,
     changed_templates,
     doomed_disk,
@@ -104,6 +105,20 @@ def test_a_disk_that_is_being_deleted_is_critical_with_the_way_out() -> None:
 def test_one_disk_under_two_persistent_volumes_is_told() -> None:
     (found,) = doubled_disks({DATA: (pvc(), pv())}, [pv(), pv("pv-2"), pv("pv-3", "other")])
     assert "PersistentVolumes pv-1 (claim default/data) and pv-2 are the same disk" in found.text
+
+
+@pytest.mark.parametrize(
+    ("mode", "attached", "told"), [("ReadWriteOnce", True, 1), ("ReadWriteOnce", False, 0), ("ReadWriteMany", True, 0)]
+)
+def test_a_disk_for_one_writer_that_is_on_two_nodes_is_critical(mode: str, attached: bool, told: int) -> None:
+    def on(node: str, attached: bool) -> Obj:
+        spec = {"nodeName": node, "source": {"persistentVolumeName": "pv-1"}}
+        return {"metadata": {"name": node, "uid": node}, "spec": spec, "status": {"attached": attached}}
+
+    found = attached_twice(
+        {DATA: (pvc() | {"spec": {"accessModes": [mode]}}, pv())}, [on("n2", attached), on("n1", True)]
+    )
+    assert [each.severity for each in found if "attached to n1 and n2 at once" in each.text] == [CRITICAL] * told
 
 
 def test_the_reclaim_policy_that_deletes_is_named() -> None:
