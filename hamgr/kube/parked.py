@@ -18,6 +18,7 @@ from hamgr.kube.objects import (
     ANNOTATION_PARKED,
     EVENT,
     LABEL_CLUSTER,
+    LEASE,
     POD,
     PVC,
     VOLUME_ATTACHMENT,
@@ -119,14 +120,25 @@ def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, users: I
 
     A controller whose watch was broken during a failover, by a restart of the API server say, goes by the former pod
     for a minute or two, and then picks any of the nodes that have a pod for the disk. That it has taken an attachment
-    over it tells by an event. Where none comes, or may be read, time has to do.
+    over it tells by an event; one that has begun since has read it with all the others. Where neither may be read, time
+    has to do.
     """
     made = datetime.fromisoformat(attachment.created_at)
-    if (now - made).total_seconds() >= _CATCHES_UP_S:
+    if (now - made).total_seconds() >= _CATCHES_UP_S or _has_begun_since(kube, made):
         return True
     events = (event for pod in users for event in _events(kube, pod, "SuccessfulAttachVolume", by="name"))
     times = (event.get("lastTimestamp") for event in events if f'"{pv}"' in str(event.get("message")))
     return any(at and datetime.fromisoformat(at) >= made for at in times)
+
+
+def _has_begun_since(kube: Kube, at: datetime) -> bool:
+    """Whether the controller manager that leads has taken over later than in that second."""
+    try:
+        lease = kube.get_shared(LEASE.path("kube-controller-manager", "kube-system"))
+    except (NotFound, Forbidden):
+        return False
+    began = (lease.get("spec") or {}).get("acquireTime")
+    return bool(began) and (datetime.fromisoformat(str(began)) - at).total_seconds() > 1
 
 
 def _events(kube: Kube, pod: Obj, reason: str, *, by: str) -> list[Obj]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from hamgr_sandbox.client import Client, KubeconfigError, all_synced
+from hamgr_sandbox.client import ApiError, Client, KubeconfigError, all_synced
 from hamgr_sandbox.controllers import (
     attachdetach,
     deployments,
@@ -28,7 +28,7 @@ from hamgr_sandbox.controllers import (
     volumes,
 )
 from hamgr_sandbox.controllers.cluster import Cluster
-from hamgr_sandbox.controllers.events import Recorder
+from hamgr_sandbox.controllers.events import Recorder, micro_timestamp
 
 log = logging.getLogger("hamgr_sandbox.controllers")
 
@@ -107,7 +107,27 @@ async def serve(options: argparse.Namespace) -> None:
     """Run the controllers until cancelled. Raises KubeconfigError."""
     async with Client.from_kubeconfig(options.kubeconfig) as client:
         cluster = Cluster(client, Recorder(client))
+        await _take_lease(client)
         await run_controllers(cluster, make_controllers(cluster, options))
+
+
+async def _take_lease(client: Client) -> None:
+    """As the controller manager does before it reads anything. There is no other one, so it is not renewed."""
+    leases, name = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", "kube-controller-manager"
+    while True:
+        lease = {"metadata": {"name": name}, "spec": {"holderIdentity": "sandbox", "acquireTime": micro_timestamp()}}
+        try:
+            try:
+                await client.patch(f"{leases}/{name}", lease)
+            except ApiError as error:
+                if error.code != 404:
+                    raise
+                await client.post(leases, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", **lease})
+        except ApiError as error:
+            log.info("the Lease %s is not taken yet: %s", name, error)
+            await asyncio.sleep(_RESTART_S)
+        else:
+            return
 
 
 async def run_controllers(cluster: Cluster, controllers: dict[str, Controller]) -> None:

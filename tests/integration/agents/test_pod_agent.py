@@ -29,6 +29,7 @@ from hamgr.kube.objects import (
     CSI_DRIVER,
     DEPLOYMENT,
     EVENT,
+    LEASE,
     NODE,
     POD,
     PV,
@@ -843,8 +844,9 @@ def test_a_parked_pod_waits_and_takes_over(world: ScriptedCluster, context: Cont
     assert [(a.node, a.attached) for a in attachments(world.kube, volume)] == [("n2", True)]
 
 
+@pytest.mark.parametrize("sign", ["event", "new controller manager"])
 def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
-    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch, sign: str
 ) -> None:
     """On a real cluster it attached the disk to the standby's node as well. An event of an earlier stay is no news."""
     world.add_volume("data")
@@ -863,7 +865,15 @@ def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
 
     for refused in (parked_after("pv-data", 2020), parked_after("pv-other", 2999)):
         assert refused.reason.endswith("kube-controller-manager has not told yet that it knows pv-data to be on n1")
-    assert parked_after("pv-data", 2999).rc is Ocf.OK
+    if sign == "event":
+        assert parked_after("pv-data", 2999).rc is Ocf.OK
+        return
+    lease = {"metadata": {"name": "kube-controller-manager"}, "spec": {"acquireTime": "2020-01-01T00:00:00.000000Z"}}
+    world.kube.post(LEASE.collection("kube-system"), lease)
+    assert parked_after("pv-data", 2021).rc is Ocf.ERR_GENERIC
+    path = LEASE.path("kube-controller-manager", "kube-system")
+    world.kube.patch_merge(path, {"spec": {"acquireTime": "2999-01-01T00:00:00.000000Z"}})
+    assert parked_after("pv-data", 2022).rc is Ocf.OK
 
 
 def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(
