@@ -44,8 +44,7 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
             volume = volume_behind(ctx, namespace, claim)
         except (NotFound, UnusableVolume) as error:
             return error.message
-        found = attachments(access(ctx).kube, volume)
-        if held := next((a for a in found if a.attached and not a.leaving and a.node != ctx.node), None):
+        if held := _held_elsewhere(ctx, attachments(access(ctx).kube, volume)):
             there = (pod for pod in access(ctx).cache.list(POD, namespace) if node_of(pod) == held.node)
             users = users_of_claim(there, namespace, claim)
             if is_known_to_controller(access(ctx).kube, held, volume.pv, users, datetime.now(UTC)):
@@ -73,8 +72,13 @@ def why_misled(ctx: ActionContext, pod: Obj) -> str:
 
 def _refused_here(ctx: ActionContext, found: list[Attachment]) -> Attachment | None:
     """Of a disk's attachments the one to this node, if another one is in its way."""
-    is_held = any(a.attached and not a.leaving and a.node != ctx.node for a in found)
-    return next((a for a in found if is_held and a.node == ctx.node and a.is_refused), None)
+    refused = (a for a in found if a.node == ctx.node and a.is_refused)
+    return next(refused, None) if _held_elsewhere(ctx, found) else None
+
+
+def _held_elsewhere(ctx: ActionContext, found: list[Attachment]) -> Attachment | None:
+    """Of a disk's attachments one to another node that is made, and stays."""
+    return next((a for a in found if a.attached and not a.leaving and a.node != ctx.node), None)
 
 
 def _told(volume: Volume, refused: Attachment) -> str:

@@ -155,7 +155,7 @@ class ServiceAgent(Agent):
         pods = of_resource(via, ctx.cluster, ctx.text("resource"), namespace)  # in one request: clients are waiting
         pod = next((each for each in pods if name_of(each) == name), None)
         if pod is None or not is_ours(pod, ctx.cluster, instance):
-            why = _no_master(ctx) or f"there is no pod {namespace}/{name} to send clients to"
+            why = _no_master(ctx, instance) or f"there is no pod {namespace}/{name} to send clients to"
             return ActionResult(Ocf.ERR_GENERIC, why)
         try:
             wrong = self._service_problem(ctx, {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE})
@@ -273,14 +273,14 @@ class ServiceAgent(Agent):
         """OK: the pod here is the labeled one, and the endpoints show it unless it is not ready just now."""
         if _serves_reads(ctx):
             return _monitor_reads(ctx)
-        namespace, name = ctx.text("namespace"), pod_name(_active_instance(ctx), ctx.node)
+        namespace, instance = ctx.text("namespace"), _active_instance(ctx)
+        name = pod_name(instance, ctx.node)
         pod = look_up(ctx, POD, name, namespace)
         if not _is_active(pod):
             pod = ask_for(ctx, POD, name, namespace)
         if pod is None or not _is_active(pod):
-            return ActionResult(
-                Ocf.NOT_RUNNING, _no_master(ctx) or f"pod {name} is not the one that clients are sent to"
-            )
+            why = _no_master(ctx, instance) or f"pod {name} is not the one that clients are sent to"
+            return ActionResult(Ocf.NOT_RUNNING, why)
         if (service := _service(ctx)) is None:
             return _gone(ctx)
         if not leads_to(self._known_slices(ctx), service, pod if is_ours_to_lead(service) else None):
@@ -403,10 +403,11 @@ def _active_instance(ctx: ActionContext) -> str:
     return next((peer.instance for peer in promoted if peer.node == ctx.node), resource)
 
 
-def _no_master(ctx: ActionContext) -> str:
-    """That a set has nobody on this node to send clients to; empty: it has, or it is no set."""
+def _no_master(ctx: ActionContext, active: str) -> str:
+    """That a set has nobody on this node to send clients to; empty: it has, or it is no set. active: as
+    `_active_instance` has it."""
     resource = ctx.text("resource")
-    lacks = ctx.peers_of(resource) and _active_instance(ctx) == resource
+    lacks = ctx.peers_of(resource) and active == resource
     return f"no instance of {resource} is promoted on {ctx.node}" if lacks else ""
 
 
