@@ -11,7 +11,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import runs_well
-from hamgr.controller.transition.beside import as_being_started, beside, bound_to_unprobed, busy_with
+from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, without_past_failures
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
     holds_up_others,
@@ -47,7 +47,7 @@ class Timing:
 
     def question(self) -> Cib:
         """What the scheduler is asked about: the records, with what is under way as it will turn out."""
-        cib = as_being_started(self._cluster.cib(), self._transitions.left_operations)
+        cib = without_past_failures(self._cluster.cib(), self._transitions.left_operations)
         return as_not_promoted(cib, self._of_replicas())
 
     def ordered(self, transition: Transition) -> Transition:

@@ -29,7 +29,7 @@ from hamgr.controller.placement.node_constraints import is_ours
 from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
 from hamgr.controller.state.homes import Homes
-from hamgr.controller.transition.beside import as_being_started
+from hamgr.controller.transition.beside import without_past_failures
 from hamgr.controller.transition.disk_order import MAKE_PODS
 from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import rc_text, status_text
@@ -72,7 +72,7 @@ class Draft:
         cib, begun = self.cib, self.begun
         if cib is None:
             return begun
-        work = present(as_being_started(cib, self.in_flight), self.now)
+        work = present(without_past_failures(cib, self.in_flight), self.now)
         pending = {action.resource: _DOING[action.task] for action in reversed(self.in_flight) if action.task in _DOING}
         seen = {node.name: node for node in begun.nodes}
         leaves = [leaf for rsc in work.resources for leaf in rsc.leaves()]

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, NodeState
+from hamgr.cib.model import Cib, NodeState, ResourceHistory
 from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
 from hamgr.controller.transition.graph import with_what_waits
@@ -22,6 +22,7 @@ from hamgr.controller.tree import Configured
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _ADDS = ("start", "monitor")  # tasks that take nothing away from others
+_HIDES_REPAIR = ("start", "promote", "demote")
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,23 +56,27 @@ class Busy:
         return action.task == "start" and bool(self.disks & uses_of(action.params))
 
 
-def as_being_started(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
-    """The configuration and state without the failures for which an instance is being started anew.
+def without_past_failures(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
+    """The configuration and state without the failures that operations under way settle, or that were settled before.
 
-    A start that has succeeded settles them. Until then the scheduler would have the instance stopped for them first.
+    The record of such an operation has taken the place of the stop or start that followed a failure. By what is left
+    the scheduler would take the instance for failed, and have it stopped first.
     """
-    starts = {(action.entry, action.node) for action in operations if action.task == "start"}
-    if not starts:
+    tasks = {(action.entry, action.node): action.task for action in operations if action.task in _HIDES_REPAIR}
+    if not tasks:
         return cib
-    states = []
-    for state in cib.node_states:
-        entries = (
-            replace(entry, ops=tuple(op for op in entry.ops if op.op_status == history.PENDING))
-            if (entry.id, state.name) in starts
-            else entry
-            for entry in state.resources
-        )
-        states.append(replace(state, resources=tuple(entries)))
+
+    def settled(entry: ResourceHistory, task: str | None) -> ResourceHistory:
+        if task == "start":
+            return replace(entry, ops=tuple(op for op in entry.ops if op.op_status == history.PENDING))
+        if task and entry.started is not None and not entry.started.has_failed:
+            return replace(entry, ops=tuple(op for op in entry.ops if not op.is_last_failure))
+        return entry
+
+    states = (
+        replace(state, resources=tuple(settled(entry, tasks.get((entry.id, state.name))) for entry in state.resources))
+        for state in cib.node_states
+    )
     return replace(cib, node_states=tuple(states))
 
 

@@ -247,3 +247,22 @@ def test_a_cordoned_node_is_used_where_only_the_disks_could_be_on_another() -> N
     day.sick.add(("db:0", "n2"))
     findings(day)
     assert [node for _, node in day.masters()] == ["n2"]
+
+
+@pytest.mark.parametrize("step", ["demote db:0", "promote db:1"])
+def test_a_failure_that_was_repaired_is_none_while_the_role_changes(step: str) -> None:
+    day = day_with("pair")
+    for instance in ("db:0", "db:1"):  # each takes the other one's role
+        day.sick.add((instance, *day.where(instance)))
+        findings(day)
+    assert day.masters() == [("db:0", "n2")]
+    day.order("switchover", resource="a")
+    day.hold(step)
+    assert "resource-failed" not in {each.code for each in Desk(day).look().findings}
+
+
+def test_one_that_is_being_repaired_is() -> None:
+    day = day_with("pair")
+    day.sick.add(("db:0", "n2"))
+    day.hold("demote db:0")
+    assert "resource-failed" in {each.code for each in Desk(day).look().findings}
