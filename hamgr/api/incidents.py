@@ -226,7 +226,7 @@ def ends_promoted(decision: Decision) -> bool:
 
 def _told(story: _Story, first: _Noted) -> Incident:
     outages = tuple(_outages(story))
-    orders = [noted.at for noted in story.of("order") if noted.at <= first.at]
+    orders = [] if _is_fault(first.event) else [noted.at for noted in story.of("order") if noted.at <= first.at]
     heard = [noted.event.data.get("heard_at", noted.at) for noted in story.lost.values()]
     began = min([first.at, *orders[-1:], *heard, *(seconds(outage.since) for outage in outages)])
     steps = sorted(step for step in _steps(story) if step.at >= began - 0.001)

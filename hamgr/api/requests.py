@@ -79,6 +79,13 @@ class Done:
 
 
 @dataclass(frozen=True, slots=True)
+class Overridden:
+    """The meta-attribute is set, or taken back. but: what else keeps the resource as it was; empty: nothing does."""
+
+    but: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Switched:
     """The switchover has begun. instance, node: what is to be promoted; before: what was, empty: nothing."""
 
@@ -486,11 +493,11 @@ class Maintenance(Request[Done]):
 
 
 @dataclass(frozen=True, slots=True)
-class Manage(Request[Done]):
+class Manage(Request[Overridden]):
     """Leaves a resource as it is, or looks after it again as the cluster file says."""
 
     kind = "managed"
-    answer = Done
+    answer = Overridden
     resource: str
     on: bool
 
@@ -511,11 +518,11 @@ class Manage(Request[Done]):
 
 
 @dataclass(frozen=True, slots=True)
-class TargetRole(Request[Done]):
+class TargetRole(Request[Overridden]):
     """Sets a resource's target-role: Stopped, Started, Unpromoted or Promoted; null: as the cluster file says."""
 
     kind = "target-role"
-    answer = Done
+    answer = Overridden
     resource: str
     role: str | None
 

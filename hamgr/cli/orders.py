@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from hamgr.api.requests import VERBS, Request, Verb
+from hamgr.api.requests import VERBS, Overridden, Request, Verb
 from hamgr.api.wire import hints_of
 from hamgr.cli.carry_out import carry_out, order_options
 from hamgr.cli.completion import INSTANCE, NODE, RESOURCE
@@ -22,8 +22,10 @@ def command(name: str) -> click.Command:
 
     @click.pass_context
     def order(ctx: click.Context, /, output: str, wait_s: float | None, **given: Any) -> int:
-        said = verb.said.format_map(given)
-        return carry_out(ctx, request(**given, **verb.sets), lambda _: said, output, wait_s)
+        def said(answer: object) -> str:
+            return answer.but if isinstance(answer, Overridden) and answer.but else verb.said.format_map(given)
+
+        return carry_out(ctx, request(**given, **verb.sets), said, output, wait_s)
 
     return order_options(click.Command(name, callback=order, params=_params(request, verb), help=verb.summary))
 

@@ -68,6 +68,7 @@ Reply = (
     | api.FenceBegun
     | api.FenceDeviceList
     | api.FencePlan
+    | api.Overridden
     | api.Performed
     | api.Probed
     | api.Removed
@@ -425,7 +426,7 @@ class RequestHandlers:
             self._override(order, by, overrides.option("maintenance-mode", value))
         return api.Done()
 
-    def _target_role(self, order: api.TargetRole, by: str) -> api.Done:
+    def _target_role(self, order: api.TargetRole, by: str) -> api.Overridden:
         role = order.role
         if role not in (None, "Stopped", "Started", "Unpromoted", "Promoted"):
             raise Refusal(f"{role!r} is no role; roles are Stopped, Started, Unpromoted and Promoted", Exit.USAGE)
@@ -437,20 +438,13 @@ class RequestHandlers:
                 "for a while use `hamgr maintenance on`, to be without fencing set fencing-enabled: false there",
                 Exit.ERROR,
             )
-        if role is None:
-            self._orders.refuse_to_enable_in_vain(resource)
-        overrides = self._cluster_state.overrides.resource_meta(resource, "target-role", role)
-        self._orders.take(order.kind, by, overrides, name=f"resource/{resource}/target-role")
-        return api.Done()
+        return self._orders.set_target_role(order, by)
 
-    def _manage(self, order: api.Manage, by: str) -> api.Done:
-        """Off: is-managed is false whatever the cluster file says. On: as the file says."""
-        value = None if order.on else "false"
+    def _manage(self, order: api.Manage, by: str) -> api.Overridden:
         resource = self._resource(order.resource)
         if not order.on:
             sets.refuse_to_unmanage_follower(self._parts, resource)
-        self._override(order, by, self._cluster_state.overrides.resource_meta(resource, "is-managed", value))
-        return api.Done()
+        return self._orders.manage(order, by)
 
     def _override(self, order: api.Request[Any], by: str, overrides: Any) -> None:
         self._orders.take(order.kind, by, overrides)
@@ -515,7 +509,7 @@ class RequestHandlers:
         return node
 
     def _resource(self, name: str) -> str:
-        """A resource's id; a group's or clone's member stands for the whole, as it cannot go anywhere alone."""
+        """The name, if a resource or a member of one has it. Raises Refusal."""
         assert self._cluster.configuration is not None
         for top in self._cluster.configuration.resources:
             if name in {resource.id for resource in tree(top)}:

@@ -149,16 +149,36 @@ class Orders:
                 first = f"have it managed first (`hamgr why {name}`)"
                 raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)
 
-    def refuse_to_enable_in_vain(self, resource: str) -> None:
-        """Raises Refusal where it is disabled by another name, a member's say, or by the cluster file."""
-        if "target-role" in self._cluster_state.overrides.resources.get(resource, {}):
-            return
-        found = accounts(run(self._cib(), int(self._now()), explain=True), resource)
+    def set_target_role(self, order: api.TargetRole, by: str) -> api.Overridden:
+        """Raises Refusal where nothing can be taken back, and it is disabled by another name or by the cluster file."""
+        resource, before = order.resource, self._cluster_state.overrides
+        wanted = before.resource_meta(resource, "target-role", order.role)
+        name, advice = self._still_disabled(resource, wanted) if order.role is None else ("", "")
+        if name and not _has_target_role(before, resource):
+            raise Refusal(f"{name} is disabled, and would stay so. Nothing was changed: {advice}", Exit.ERROR)
+        self.take(order.kind, by, wanted, name=f"resource/{resource}/target-role")
+        but = f"`hamgr disable {resource}` is taken back, but {name} is still disabled: {advice}"
+        return api.Overridden(but if name else "")
+
+    def _still_disabled(self, resource: str, overrides: Overrides) -> tuple[str, str]:
+        """What keeps it stopped, a member say, and what to do about that; empty: nothing."""
+        found = accounts(run(self._cib(overrides=overrides), int(self._now()), explain=True), resource)
         limits = (each.data for account in found for each in account.circumstances if each.code == "target-role")
         for name in (base_of(str(limit["whole"])) for limit in limits if limit["role"] == STOPPED):
-            is_ordered = "target-role" in self._cluster_state.overrides.resources.get(name, {})
-            advice = f"`hamgr enable {name}`" if is_ordered else "take its target-role out of the cluster file"
-            raise Refusal(f"{name} is disabled, and would stay so. Nothing was changed: {advice}", Exit.ERROR)
+            is_ordered = _has_target_role(overrides, name)
+            return name, f"`hamgr enable {name}`" if is_ordered else "take its target-role out of the cluster file"
+        return "", ""
+
+    def manage(self, order: api.Manage, by: str) -> api.Overridden:
+        """Off: is-managed is false whatever the cluster file says. On: as the file says."""
+        name, value = order.resource, None if order.on else "false"
+        self.take(order.kind, by, self._cluster_state.overrides.resource_meta(name, "is-managed", value))
+        cib = self._cib()
+        still = {each for each, _ in unmanaged(cib, int(self._now()))}.intersection(
+            parts(cib, name) if order.on else ()
+        )
+        but = f"`hamgr unmanage {name}` is not in force, but hamgr still leaves {', '.join(sorted(still))} alone"
+        return api.Overridden(f"{but}: `hamgr status` says why" if still else "")
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
         cib = self._cib(overrides=overrides)
@@ -218,6 +238,10 @@ def doing(transitions: Transitions, fenced: Sequence[str]) -> str:
     told += [f"{' and '.join(fenced)} being fenced"] if fenced else []
     told += transitions.waiting_restarts
     return ", ".join(told) or ("" if transitions.idle else "the scheduler is about to be asked")
+
+
+def _has_target_role(overrides: Overrides, resource: str) -> bool:
+    return "target-role" in overrides.resources.get(resource, {})
 
 
 def _text(at: float | None) -> str:

@@ -81,21 +81,21 @@ def test_maintenance_of_one_node(site):
 
 def test_disable_stops_and_enable_starts(site):
     site.whole()
-    assert site.ask("target-role", {"resource": "db", "role": "Stopped"}) == {}
+    assert site.ask("target-role", {"resource": "db", "role": "Stopped"}) == {"but": ""}
     wait_until(lambda: site.agent.where("db") == set())
     wait_until(lambda: site.status().disabled == 1)
-    assert site.ask("target-role", {"resource": "db", "role": None}) == {}
+    assert site.ask("target-role", {"resource": "db", "role": None}) == {"but": ""}
     wait_until(lambda: site.runs_on("n1"))
 
 
 def test_an_unmanaged_resource_is_left_where_it_is_until_it_is_managed_again(site):
     site.whole()
-    assert site.ask("managed", {"resource": "db", "on": False}) == {}
+    assert site.ask("managed", {"resource": "db", "on": False}) == {"but": ""}
     wait_until(lambda: not site.resource("db").managed)
     site.ask("ban", {"resource": "db", "node": "n1"})
     wait_until(lambda: site.status().bans != () and site.status().transition is None)
     assert site.runs_on("n1")
-    assert site.ask("managed", {"resource": "db", "on": True}) == {}
+    assert site.ask("managed", {"resource": "db", "on": True}) == {"but": ""}
     wait_until(lambda: site.agent.where("db") in ({"n2"}, {"n3"}))
 
 

@@ -115,6 +115,13 @@ def test_an_order_in_the_middle_of_a_recovery_is_not_the_cause_of_its_rest():
     assert [one.cause for one in incidents(log.events, [fence(11.02)])] == ["node n1 fell silent"]
 
 
+def test_an_order_just_before_a_crash_is_no_part_of_it():
+    log = a_crash()
+    log.events.insert(1, (1, Event(text_of(NOON - 4), "order", "anna ordered: cleanup", "info", "", "", {})))
+    (one,) = incidents(log.events, [fence(11.02)])
+    assert (one.steps[0].kind, phases(one)[0].until_s) == ("heard", 10.75)
+
+
 def test_in_maintenance_it_is_not_known_that_nothing_was_interrupted():
     log = Log()
     log.add(11, "node", "node n1 fell silent", "warning", "n1", maintenance=True)
