@@ -3,8 +3,6 @@ nothing that is to run needs its room."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
-
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
@@ -14,13 +12,13 @@ from hamgr.kube.volumes import (
     Attachment,
     UnusableVolume,
     Volume,
+    access_modes,
     attachments,
     claims_of,
     delete_attachment,
     in_use,
     note_let_go,
     note_not_attached,
-    users_of_claim,
     written_sources,
 )
 from hamgr_agents.observation import access, ask_for, dead_mount, look_up, volume_behind
@@ -33,24 +31,28 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     namespace = ctx.text("namespace")
     if others := written_sources(wanted):
         return f"it also writes to volume {others[0]}, which no detach of a disk takes from an earlier pod"
-    for claim in claims_of(wanted):
-        pvc = look_up(ctx, PVC, claim, namespace)
-        modes = set((pvc or {}).get("spec", {}).get("accessModes") or [])
-        if "ReadWriteOncePod" in modes:
-            return f"claim {claim} is ReadWriteOncePod, which allows one pod at a time"
-        if "ReadWriteOnce" not in modes:
-            continue
-        try:
-            volume = volume_behind(ctx, namespace, claim)
-        except (NotFound, UnusableVolume) as error:
-            return error.message
-        if held := _held_elsewhere(ctx, attachments(access(ctx).kube, volume)):
-            there = (pod for pod in access(ctx).cache.list(POD, namespace) if node_of(pod) == held.node)
-            users = users_of_claim(there, namespace, claim)
-            if is_known_to_controller(access(ctx).kube, held, volume.pv, users, datetime.now(UTC)):
-                return ""
-            return f"kube-controller-manager has not told yet that it knows {volume.pv} to be on {held.node}"
-    return "no ReadWriteOnce claim of it is attached to another node, so it would start at once"
+    modes = {claim: access_modes(look_up(ctx, PVC, claim, namespace)) for claim in claims_of(wanted)}
+    for claim in (claim for claim in modes if "ReadWriteOncePod" in modes[claim]):
+        return f"claim {claim} is ReadWriteOncePod, which allows one pod at a time"
+    if not (claims := [claim for claim in modes if "ReadWriteOnce" in modes[claim]]):
+        return "it has no ReadWriteOnce claim to wait for, so it would start at once"
+    return next(filter(None, (_why_it_would_come(ctx, namespace, claim) for claim in claims)), "")
+
+
+def _why_it_would_come(ctx: ActionContext, namespace: str, claim: str) -> str:
+    """Why Kubernetes may attach the disk of a claim to this node for a pod here; empty: it waits for a release. A
+    kubelet mounts each disk that it gets, also while the pod waits for another one."""
+    try:
+        volume = volume_behind(ctx, namespace, claim)
+    except (NotFound, UnusableVolume) as error:
+        return error.message
+    if volume.multi_attach:
+        return f"the access modes of PersistentVolume {volume.pv} let Kubernetes attach it to several nodes"
+    if (held := _held_elsewhere(ctx, attachments(access(ctx).kube, volume))) is None:
+        return f"claim {claim} is not attached to another node, so it would get the disk at once"
+    if not is_known_to_controller(access(ctx).kube, held, volume.pv, namespace):
+        return f"kube-controller-manager has not told yet that it knows {volume.pv} to be on {held.node}"
+    return ""
 
 
 def why_misled(ctx: ActionContext, pod: Obj) -> str:

@@ -72,6 +72,7 @@ from hamgr.kube.pods import (
 from hamgr.kube.volumes import (
     SINGLE_WRITER,
     UnusableVolume,
+    access_modes,
     attachments_among,
     claims_of,
 )
@@ -513,8 +514,7 @@ class PodAgent(Agent):
         claims: list[tuple[str, str]] = []
         attached: set[str] = set()
         for claim in claims_of(pod):
-            known = look_up(ctx, PVC, claim, namespace) or ask_for(ctx, PVC, claim, namespace) or {}
-            modes = (known.get("spec") or {}).get("accessModes") or []
+            modes = access_modes(look_up(ctx, PVC, claim, namespace) or ask_for(ctx, PVC, claim, namespace))
             if modes and not SINGLE_WRITER & set(modes):
                 continue  # of one whose modes nobody knows the strictest is assumed
             try:

@@ -12,6 +12,8 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
 from typing import Any
 from urllib.parse import urlencode
 
@@ -227,6 +229,15 @@ class Kube:
     def ready(self, timeout_s: float) -> None:
         """Ask the API server for a sign of life; raises Unavailable, Unauthorized, Forbidden."""
         self._send("GET", "/readyz", None, {}, JSON, timeout_s)
+
+    def now(self) -> datetime:
+        """The time by the API server's clock, which dates its objects; by ours where its answer has no date."""
+        response = self._open("GET", "/readyz", None, {}, JSON, self.config.read_timeout_s)
+        response.drain_conn()
+        try:
+            return parsedate_to_datetime(response.headers["Date"]).astimezone(UTC)
+        except (KeyError, ValueError):
+            return datetime.now(UTC)
 
     @contextmanager
     def watch(

@@ -29,6 +29,7 @@ from hamgr.kube.objects import (
     labels_of,
     name_of,
     namespace_of,
+    pod_name,
     revision_of,
     uid_of,
 )
@@ -110,13 +111,13 @@ def why_refused(kube: Kube, pod: Obj) -> str:
 
     Raises KubeError.
     """
-    events = _events(kube, pod, "FailedMount", by="uid")
+    events = _events(kube, namespace_of(pod), f"involvedObject.uid={uid_of(pod)},reason=FailedMount")
     return next((said for event in events if "WaitForAttach failed" in (said := str(event.get("message")))), "")
 
 
-def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, users: Iterable[Obj], now: datetime) -> bool:
-    """Whether the attach-detach controller knows of an attachment, and so gives the disk to no other node. users: the
-    pods that it is for. Raises KubeError.
+def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, namespace: str) -> bool:
+    """Whether the attach-detach controller knows of an attachment, and so gives the disk to no other node. namespace:
+    of the pods that it is for. Raises KubeError.
 
     A controller whose watch was broken during a failover, by a restart of the API server say, goes by the former pod
     for a minute or two, and then picks any of the nodes that have a pod for the disk. That it has taken an attachment
@@ -124,11 +125,16 @@ def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, users: I
     has to do.
     """
     made = datetime.fromisoformat(attachment.created_at)
-    if (now - made).total_seconds() >= _CATCHES_UP_S or _has_begun_since(kube, made):
+    if (kube.now() - made).total_seconds() >= _CATCHES_UP_S or _has_begun_since(kube, made):
         return True
-    events = (event for pod in users for event in _events(kube, pod, "SuccessfulAttachVolume", by="name"))
-    times = (event.get("lastTimestamp") for event in events if f'"{pv}"' in str(event.get("message")))
-    return any(at and datetime.fromisoformat(at) >= made for at in times)
+
+    def tells(event: Obj) -> bool:
+        """Of any pod of ours on that node: the resource may have been renamed since."""
+        is_there = str(event["involvedObject"].get("name")).endswith(pod_name("", attachment.node))
+        at = event.get("lastTimestamp")
+        return is_there and f'"{pv}"' in str(event.get("message")) and bool(at and datetime.fromisoformat(at) >= made)
+
+    return any(map(tells, _events(kube, namespace, "reason=SuccessfulAttachVolume")))
 
 
 def _has_begun_since(kube: Kube, at: datetime) -> bool:
@@ -141,11 +147,10 @@ def _has_begun_since(kube: Kube, at: datetime) -> bool:
     return bool(began) and (datetime.fromisoformat(str(began)) - at).total_seconds() > 1
 
 
-def _events(kube: Kube, pod: Obj, reason: str, *, by: str) -> list[Obj]:
-    """by: `uid`, or `name` for those of its predecessors as well. None where they may not be read."""
-    chosen = f"involvedObject.{by}={pod['metadata'][by]},reason={reason}"
+def _events(kube: Kube, namespace: str, field_selector: str) -> list[Obj]:
+    """None where they may not be read."""
     try:
-        return list(kube.list(EVENT.collection(namespace_of(pod)), field_selector=chosen).items)
+        return list(kube.list(EVENT.collection(namespace), field_selector=field_selector).items)
     except Forbidden:
         return []
 

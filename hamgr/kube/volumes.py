@@ -11,7 +11,7 @@ import hashlib
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr.kube.errors import KubeError, NotFound
@@ -60,11 +60,16 @@ class UnboundClaim(UnusableVolume):
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """One CSI disk: the PersistentVolume's name, the CSI driver and its handle for the disk."""
+    """One CSI disk: the PersistentVolume's name, the CSI driver and its handle for the disk.
+
+    multi_attach: Kubernetes attaches it to each node that has a pod for it. That goes by the access modes of the
+    PersistentVolume, which may have more than its claim asks for (`IsMultiAttachAllowed`).
+    """
 
     pv: str
     driver: str
     handle: str
+    multi_attach: bool = field(default=False, compare=False)
 
     @property
     def unique_name(self) -> str:
@@ -100,7 +105,13 @@ def volume_of(pv: Mapping[str, Any]) -> Volume:
             "UnusableVolume",
             f"PersistentVolume {name_of(pv)} is not a CSI volume, so nothing tells who holds its disk",
         )
-    return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]))
+    multi_attach = not SINGLE_WRITER.issuperset(access_modes(pv))
+    return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]), multi_attach)
+
+
+def access_modes(storage: Mapping[str, Any] | None) -> list[str]:
+    """Of a claim or a PersistentVolume; none of one that does not exist."""
+    return list(((storage or {}).get("spec") or {}).get("accessModes") or ())
 
 
 def resolve_claim(kube: Kube, namespace: str, claim: str) -> Volume:

@@ -55,7 +55,9 @@ class Disks:
         if cache is None:
             return
         yield from findings.changed_templates(cache.list(POD), lenders(cib), lent, self._cluster_name)
-        yield from findings.reclaim_policies(self.of(cib, cache))
+        disks = self.of(cib, cache)
+        yield from findings.reclaim_policies(disks)
+        yield from findings.multi_attach_disks(disks)
 
     def second_users(self, cib: Cib) -> tuple[NodeRule, ...]:
         """That what would write to a disk beside another resource is started nowhere."""

@@ -29,6 +29,7 @@ from hamgr.kube.volumes import (
     SINGLE_WRITER,
     UnusableVolume,
     Volume,
+    access_modes,
     attached_pv,
     attachment_of,
     before_scaling,
@@ -115,7 +116,7 @@ def shared_disks(
     the disk, else the first in the file has it.
     """
     for claim, ids in shared_claims(cib, workloads):
-        modes = ((claims.get(claim) or {}).get("spec") or {}).get("accessModes") or []
+        modes = access_modes(claims.get(claim))
         if not SINGLE_WRITER & set(modes):
             continue
         running = [name for name in ids if name in active]
@@ -185,17 +186,32 @@ def attached_twice(
     that it does not."""
     nodes: dict[str, list[str]] = {}
     for va in attachments:
-        if (found := attachment_of(va)).attached and not found.leaving:
+        if (found := attachment_of(va)).attached:
             nodes.setdefault(attached_pv(va), []).append(found.node)
     for claim, (pvc, pv) in claims.items():
-        modes = set(((pvc or {}).get("spec") or {}).get("accessModes") or ())
-        if pv is not None and modes <= SINGLE_WRITER and len(there := nodes.get(name_of(pv), [])) > 1:
+        if pv is not None and _is_for_one(pvc) and len(there := nodes.get(name_of(pv), [])) > 1:
             text = (
                 f"the disk of claim {'/'.join(claim)} is attached to {' and '.join(sorted(there))} at once, so that "
-                "two could write to it: delete the VolumeAttachment of the node without its pod (`kubectl get "
-                "volumeattachments`). A driver that allows this does not belong in `fencing.drivers`"
+                "two could write to it: on the node where it is not started, delete its pod and then its "
+                "VolumeAttachment. A driver that allows this does not belong in `fencing.drivers`"
             )
             yield Finding("disk-attached-twice", text, CRITICAL)
+
+
+def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:
+    """Disks for one writer whose PersistentVolume allows more."""
+    for claim, (pvc, pv) in claims.items():
+        if pv is not None and _is_for_one(pvc) and (volume := _volume(pv)) and volume.multi_attach:
+            text = (
+                f"claim {'/'.join(claim)} is for one writer, but its PersistentVolume {volume.pv} is "
+                f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
+                "standby is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
+            )
+            yield Finding("disk-multi-attach", text)
+
+
+def _is_for_one(pvc: Obj | None) -> bool:
+    return not SINGLE_WRITER.isdisjoint(access_modes(pvc))
 
 
 def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:

@@ -9,6 +9,7 @@ from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.findings import (
     busy_workloads,
     doomed_disks,
+    multi_attach_disks,
     reclaim_policies,
     shared_disk_findings,
     shared_disks,
@@ -33,7 +34,12 @@ def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
                 disks[claim] = _disk(kube, claim, primitive.id, notes)
     claims = {claim: pvc for claim, (pvc, _) in disks.items() if pvc is not None}
     problems = shared_disk_findings(shared_disks(cib, workloads, claims, ()))
-    told = (*busy_workloads(lenders, workloads), *doomed_disks(disks), *reclaim_policies(disks))
+    told = (
+        *busy_workloads(lenders, workloads),
+        *doomed_disks(disks),
+        *reclaim_policies(disks),
+        *multi_attach_disks(disks),
+    )
     return DiskFindings(tuple(found.text for found in problems), (*notes, *(found.text for found in told)))
 
 

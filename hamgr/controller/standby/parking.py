@@ -65,7 +65,16 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import PodState, has_ended, has_run, is_parked, judge_pod, node_of
-from hamgr.kube.volumes import UnusableVolume, Volume, attachment_of, claims_of, in_use, volume_of, written_sources
+from hamgr.kube.volumes import (
+    UnusableVolume,
+    Volume,
+    access_modes,
+    attachment_of,
+    claims_of,
+    in_use,
+    volume_of,
+    written_sources,
+)
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
 
@@ -468,8 +477,12 @@ class Parking:
     def _is_safe(self, pod: Mapping[str, Any], cache: Cache) -> bool:
         """Whether nothing but a proof lets a second pod like this one write to what it writes to."""
         drivers = self._fences.config.drivers
+        claims = (cache.get(PVC, claim, namespace_of(pod)) for claim in claims_of(pod))
         return not written_sources(pod) and all(
-            volume is not None and volume.driver in drivers for volume in _disks(pod, cache)
+            volume is not None
+            and volume.driver in drivers
+            and not (volume.multi_attach and "ReadWriteOnce" in access_modes(claim))
+            for claim, volume in zip(claims, _disks(pod, cache), strict=True)
         )
 
     def _order(self, task: str, node: str, resource: str, agent: Agent, params: Mapping[str, str]) -> None:

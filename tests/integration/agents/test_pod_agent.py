@@ -854,7 +854,7 @@ def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
 
     def parked_after(pv: str, year: int) -> ActionResult:
-        about = {"kind": "Pod", "namespace": "default", "name": "db-n1"}
+        about = {"kind": "Pod", "namespace": "default", "name": "renamed-n1"}
         event = {"metadata": {"name": f"{pv}-{year}"}, "involvedObject": about, "reason": "SuccessfulAttachVolume"}
         told = {
             "message": f'AttachVolume.Attach succeeded for volume "{pv}" ',
@@ -874,6 +874,23 @@ def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
     path = LEASE.path("kube-controller-manager", "kube-system")
     world.kube.patch_merge(path, {"spec": {"acquireTime": "2999-01-01T00:00:00.000000Z"}})
     assert parked_after("pv-data", 2022).rc is Ocf.OK
+
+
+@pytest.mark.parametrize("flaw", ["ReadWriteMany", "ReadOnlyMany", "detached"])
+def test_nothing_is_parked_that_would_get_one_of_its_disks_at_once(
+    world: ScriptedCluster, context: Context, agent: PodAgent, flaw: str
+) -> None:
+    """Kubernetes goes by the modes of the PersistentVolume, whatever the claim asks for."""
+    for claim in ("data", "logs"):
+        world.add_volume(claim)
+    logs = {"name": "logs", "persistentVolumeClaim": {"claimName": "logs"}}
+    both = WITH_DISK | {"volumes": [*WITH_DISK["volumes"], logs]}
+    if flaw != "detached":
+        world.kube.patch_merge(PV.path("pv-logs"), {"spec": {"accessModes": ["ReadWriteOnce", flaw]}})
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK if flaw == "detached" else both)).rc is Ocf.OK
+    refused = agent.perform("park", context("db", "n2", template=both))
+    assert ("logs is not attached" if flaw == "detached" else "pv-logs let Kubernetes attach it") in refused.reason
+    assert find(world.kube, "db-n2", "default") is None
 
 
 def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(
@@ -995,7 +1012,7 @@ def test_nothing_is_parked_that_would_simply_start(world: ScriptedCluster, conte
     world.add_volume("data")
     refused = agent.perform("park", context("db", "n2", template=WITH_DISK))
     assert refused.rc is Ocf.ERR_GENERIC
-    assert "so it would start at once" in refused.reason
+    assert "so it would get the disk at once" in refused.reason
     assert gone(world.kube, "db-n2")
     assert world.kube.list(VOLUME_ATTACHMENT.collection()).items == []
 

@@ -74,7 +74,7 @@ class ScriptedServer:
 
             def _send(self, code: int, headers: dict[str, str], content: Any) -> None:
                 data = content if isinstance(content, bytes) else json.dumps(content).encode()
-                self.send_response(code)
+                self.send_response_only(code)
                 for name, value in headers.items():
                     self.send_header(name, value)
                 self.send_header("Content-Length", str(len(data)))

@@ -127,6 +127,11 @@ def test_an_old_revision_is_gone(scripted: Callable[..., Any], open_kube: Callab
         list(stream)
 
 
+def test_the_time_is_the_api_servers(scripted: Callable[..., Any], open_kube: Callable[..., Kube]) -> None:
+    server = scripted(lambda *_: (200, {"Date": "Sun, 06 Nov 1994 08:49:37 GMT"}, b"ok"))
+    assert open_kube(server.url).now().isoformat() == "1994-11-06T08:49:37+00:00"
+
+
 def test_throttled_calls_are_repeated_after_the_time_asked_for(
     scripted: Callable[..., Any], open_kube: Callable[..., Kube]
 ) -> None:

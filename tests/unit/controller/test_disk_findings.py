@@ -21,6 +21,7 @@ from hamgr.controller.disks.findings import (
     doubled_disks,
     foreign_users,
     missing_workloads,
+    multi_attach_disks,
     reclaim_policies,
     shared_disk_findings,
     shared_disks,
@@ -113,12 +114,21 @@ def test_one_disk_under_two_persistent_volumes_is_told() -> None:
 def test_a_disk_for_one_writer_that_is_on_two_nodes_is_critical(mode: str, attached: bool, told: int) -> None:
     def on(node: str, attached: bool) -> Obj:
         spec = {"nodeName": node, "source": {"persistentVolumeName": "pv-1"}}
-        return {"metadata": {"name": node, "uid": node}, "spec": spec, "status": {"attached": attached}}
+        being_detached = {"name": node, "uid": node, "deletionTimestamp": "2026-01-01T00:00:00Z"}
+        return {"metadata": being_detached, "spec": spec, "status": {"attached": attached}}
 
     found = attached_twice(
         {DATA: (pvc() | {"spec": {"accessModes": [mode]}}, pv())}, [on("n2", attached), on("n1", True)]
     )
     assert [each.severity for each in found if "attached to n1 and n2 at once" in each.text] == [CRITICAL] * told
+
+
+@pytest.mark.parametrize(("asked", "more", "told"), [("Once", "Once", 0), ("Once", "Many", 1), ("Many", "Many", 0)])
+def test_a_volume_that_allows_more_writers_than_its_claim_is_named(asked: str, more: str, told: int) -> None:
+    volume = pv()
+    volume["spec"]["accessModes"] = ["ReadWriteOnce", f"ReadWrite{more}"]
+    found = multi_attach_disks({DATA: (pvc() | {"spec": {"accessModes": [f"ReadWrite{asked}"]}}, volume)})
+    assert ["no standby is parked" in each.text for each in found] == [True] * told
 
 
 def test_the_reclaim_policy_that_deletes_is_named() -> None:

@@ -47,6 +47,7 @@ class Pods:
 
     driver = "disk.sandbox.hamgr.io"
     refused = False  # an attachment to n2
+    modes: tuple[str, ...] = ("ReadWriteOnce",)  # of the PersistentVolumes
 
     def __init__(self, **nodes: bool) -> None:
         """nodes: where pods of `db` are; True: parked, False: the active one."""
@@ -74,11 +75,12 @@ class Pods:
             }
         drivers = {"data": self.driver, **self.more_disks}
         if kind is PVC and name in drivers:
-            return {"spec": {"volumeName": f"pv-{name}"}}
+            return {"spec": {"volumeName": f"pv-{name}", "accessModes": ["ReadWriteOnce"]}}
         claim = name.removeprefix("pv-")
         if kind is PV and claim in drivers:
             csi = {"driver": drivers[claim], "volumeHandle": f"disk-{claim}"}
-            return {"metadata": {"name": name}, "spec": {"csi": csi} if drivers[claim] else {"nfs": {}}}
+            source = {"csi": csi} if drivers[claim] else {"nfs": {}}
+            return {"metadata": {"name": name}, "spec": {**source, "accessModes": self.modes}}
         return None
 
     def list(self, kind: object, namespace: object = None, labels: Mapping[str, str] | None = None) -> list[Any]:
@@ -156,6 +158,12 @@ def test_and_for_one_that_has_answered_before_its_probe() -> None:
             return pods
 
     assert orders(at_rest("n3"), Answered(n1=False)) == [("park", "n2")]
+
+
+def test_a_standby_goes_once_its_persistent_volume_allows_several_nodes() -> None:
+    pods = Pods(n1=False, n2=True)
+    pods.modes += ("ReadWriteMany",)
+    assert orders(at_rest("n3"), pods) == [("unpark", "n2")]
 
 
 def test_no_pod_waits_for_a_disk_whose_detach_is_no_proof() -> None:
