@@ -150,7 +150,7 @@ GROUP = _table(
 CLONE = _table(
     Option("clone-max", INSTANCES, "", SCHEDULER, "How many instances there are; default: one for each node."),
     Option("clone-min", INTEGER, "0", SCHEDULER, "How many have to run before what is ordered after the clone may start."),
-    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "How many may run on one node, of a globally unique clone. Raised for one with `{instance}` while nodes are missing, or there is no master and an instance fails on its node."),
+    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "How many may run on one node, of a globally unique clone. Raised for one with `{instance}` while nodes are missing, or it would be without a master or a replica since no empty node can take an instance."),
     Option("globally-unique", BOOLEAN, "false", SCHEDULER, "Whether each instance is one of its own."),
     Option("interleave", BOOLEAN, "false", SCHEDULER, "Whether orders between clones are kept node by node."),
     Option("notify", BOOLEAN, "false", SCHEDULER, "Whether instances are told before and after what happens to the others."),

@@ -32,6 +32,7 @@ TAINTED = "tainted"
 ABSENT = "absent"
 NO_KUBELET = "no-kubelet"
 BEING_FENCED = "being-fenced"
+CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
 _KEPT_OFF = (CORDONED, TAINTED, ABSENT)
 _LAST_RESORT = (NO_KUBELET, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
@@ -79,7 +80,7 @@ def located(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
     added = [
         Location(one.id, one.resource, node=one.node, score=-INFINITY)
         for rule in rules
-        if rule.resource in leaves
+        if rule.resource in leaves and rule.code != CLOSED
         for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
         if not _is_exempt(one, states.get(one.node), leaves[one.resource])
     ]

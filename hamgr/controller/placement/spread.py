@@ -9,81 +9,145 @@ Nor do they change places (see `NO_SHUFFLE`), or take the role in turns for a pr
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from hamgr.cib import history, scores
+from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of, number_of
-from hamgr.cib.model import Cib, Clone, Location, Node, NvSet, Primitive, Resource
+from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, NvSet, Primitive, Resource, ResourceHistory
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.placement.node_constraints import CLOSED, NodeRule, located
 from hamgr.controller.transition.ties import circular_preferences
 from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.unpack.status import read_options
+
+_CLOSED = "closed-nodes"  # the meta-attribute that keeps them for whoever spreads the same configuration again
 
 
-def spread(cib: Cib) -> Cib:
-    """The configuration with clone-node-max as the nodes of this moment want it; a higher one of the file's stays."""
-    sets = {top.id: top for top in cib.resources if isinstance(top, Clone) and _has_own_disks(top)}
+def spread(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
+    """The configuration with clone-node-max as the nodes of this moment want it; a higher one of the file's stays.
+
+    rules: of which those of `with_closed_nodes` count.
+    """
+    sets = _sets(cib)
     if not sets:
         return cib
     usable = _usable(cib)
     barred = _barred(cib)
     void = circular_preferences(cib, {part.id for clone in sets.values() for part in tree(clone)})
     kept = (one for one in cib.constraints if one not in void) if void else cib.constraints
+    spread_sets = {name: _spread(clone, cib, usable, barred, rules) for name, clone in sets.items()}
     return replace(
         cib,
-        resources=tuple(_spread(sets[top.id], cib, usable, barred) if top.id in sets else top for top in cib.resources),
+        resources=tuple(spread_sets.get(top.id, top) for top in cib.resources),
         constraints=(*kept, *(one for clone in sets.values() for one in _first_places(clone, cib))),
     )
 
 
-def _spread(clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str, Collection[str]]) -> Clone:
-    names = {part.id for part in tree(clone)}
+def _spread(
+    clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str, Collection[str]], rules: Sequence[NodeRule]
+) -> Clone:
+    names, ours = {part.id for part in tree(clone)}, f"{clone.id}-spread"
+    meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
+    found = {rule.node for rule in rules if (rule.code, rule.resource) == (CLOSED, clone.id)}
+    found = found.union(*(dict(one.pairs).get(_CLOSED, "").split() for one in clone.meta if one.id == ours))
     closed = {node.name for node in cib.nodes if _is_in(node, "maintenance")}
     closed -= _hosts(cib, names) if closed else set()  # what is there stays, and nothing comes
     for resource, nodes in barred.items():
         if base_of(resource) in names and not set(usable) <= set(nodes):  # what can be nowhere says nothing of nodes
             closed |= set(nodes)
-    places = len(set(usable) - closed) or 1
-    needed = max([-(-len(numbers(clone, cib)) // places), *_room_for_the_failed(clone, cib, set(usable) - closed)])
-    ours = f"{clone.id}-spread"
-    meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
+    places = len(set(usable) - closed - found) or 1
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
-    most = max(needed, int(told) if told.isdigit() else 1)
-    return replace(clone, meta=(NvSet((("clone-node-max", str(most)), (NO_SHUFFLE, "true")), ours, INFINITY), *meta))
+    most = max(-(-len(numbers(clone, cib)) // places), int(told) if told.isdigit() else 1)
+    pairs = [("clone-node-max", str(most)), (NO_SHUFFLE, "true")]
+    pairs += [(_CLOSED, " ".join(sorted(found)))] if found else []
+    return replace(clone, meta=(NvSet(tuple(pairs), ours, INFINITY), *meta))
 
 
-def _room_for_the_failed(clone: Clone, cib: Cib, nodes: Collection[str]) -> Iterator[int]:
-    """Of each instance that has reached its migration-threshold somewhere, how many one of the other nodes has to take.
+def with_closed_nodes(
+    cib: Cib, rules: Sequence[NodeRule], before: Sequence[NodeRule], now: int
+) -> tuple[NodeRule, ...]:
+    """The rules, and one for each node that only seems to have room for an instance of a set: a location's rule, a
+    colocation or failures keep it away. Asks the scheduler: such a node stays empty while an instance gets none.
 
-    Only while the set has no master, since its disk may be awaited, and for as long as it runs where it has got to
-    then: beside another one a replica is no second copy, and it would be stopped at each failure-timeout.
+    cib: without any of the rules. before: those on record. Instances that share a node do not part while a failure
+    counts on one that was closed: the other one would be stopped only to fail there as well.
     """
-    given_up: dict[int | None, set[str]] = defaultdict(set)
-    for state in cib.node_states:
-        for name, count in history.fail_counts(state).items():
-            if 0 < _threshold(clone, base_of(name), cib) <= count:
-                given_up[number_of(name)].add(state.name)
+    others = tuple(rule for rule in rules if rule.code != CLOSED)
+    sets = [clone for clone in _sets(cib).values() if _failed_on(clone, cib) or _is_intricate(cib, now)]
+    if not sets:
+        return others
+    failed = {(clone.id, node) for clone in sets if _is_crowded(clone, cib) for node in _failed_on(clone, cib)}
+    still = {rule.resource for rule in before if rule.code == CLOSED and (rule.resource, rule.node) in failed}
+    kept = [rule for rule in before if rule.code == CLOSED and rule.resource in still]
+    ruled = located(cib, others)
+    so_far = _assigned(spread(ruled, kept), now)
+    closed = [
+        NodeRule(CLOSED, clone.id, node, f"node {node} can take no further instance")
+        for clone in sets
+        if _lacks_one(clone, cib, so_far[clone.id])
+        for node in sorted(_usable(cib).difference(so_far[clone.id].values()))
+    ]
+    then = _assigned(spread(ruled, [*kept, *closed]), now) if closed else {}
+    helpful = (rule for rule in closed if len(then[rule.resource]) > len(so_far[rule.resource]))
+    return (*others, *dict.fromkeys([*kept, *helpful]))
+
+
+def _failed_on(clone: Clone, cib: Cib) -> set[str]:
     names = {part.id for part in tree(clone)}
-    entries = (
-        (state.name, entry) for state in cib.node_states if given_up and state.in_ccm for entry in state.resources
-    )
-    active = [(node, entry) for node, entry in entries if base_of(entry.id) in names and history.is_active(entry)]
-    placed = {(node, number_of(entry.id)) for node, entry in active}
-    has_master = any(history.was_promoted(entry) for _, entry in active)
-    for number, failed_on in given_up.items():
-        left = set(nodes) - failed_on
-        if left and (not has_master or any((node, number) in placed for node in left)):
-            yield 1 + min(sum(there == node and other != number for there, other in placed) for node in left)
+    return {state.name for state in cib.node_states if names.intersection(map(base_of, history.fail_counts(state)))}
 
 
-def _threshold(clone: Clone, primitive: str, cib: Cib) -> int:
-    """The migration-threshold of one of a clone's primitives, whatever rules say; 0: it has none, or is another's."""
-    outward = [part for part in tree(clone) if any(each.id == primitive for each in tree(part))][::-1]
-    nvsets = (*(one for part in outward for one in part.meta), *cib.rsc_defaults)
-    told = (value for one in nvsets for name, value in one.pairs if name == "migration-threshold")
-    return scores.parse(next(told, "INFINITY")) if outward else 0
+def _is_intricate(cib: Cib, now: int) -> bool:
+    """Whether the configuration has other ways to keep something off a node than those of `_barred`."""
+    options = read_options(cib, now)
+    if not options.symmetric or options.placement != "default" or options.health_strategy != "none":
+        return True
+    locations = (one for one in cib.constraints if isinstance(one, Location))
+    if any(one.rules or (one.score < 0 and (one.score > -INFINITY or not one.rsc)) for one in locations):
+        return True
+    return any(isinstance(one, Colocation) and one.with_rsc_role != PROMOTED for one in cib.constraints)
+
+
+def _assigned(cib: Cib, now: int) -> dict[str, dict[int | None, str]]:
+    """Of each clone, the nodes of those instances that the scheduler would have run whole, by their numbers."""
+    return {
+        clone.id: {
+            number_of(whole.id): nodes[0].name
+            for whole in clone.children
+            if all(nodes := [leaf.assigned_to for leaf in whole.leaves()]) and nodes[0] is not None
+        }
+        for clone in run(cib, now).resources
+        if clone.is_clone()
+    }
+
+
+def _lacks_one(clone: Clone, cib: Cib, assigned: Collection[int | None]) -> bool:
+    """Whether an instance gets no node that is worth a place beside another: it has one already, or the set would be
+    without a master or a replica. A further replica is no further copy there, and each failure-timeout stops it."""
+    if len(assigned) >= len(numbers(clone, cib)):
+        return False
+    has_master = any(history.was_promoted(entry) for _, entry in _active(clone, cib))
+    return len(assigned) <= 1 or not has_master or _is_crowded(clone, cib)
+
+
+def _is_crowded(clone: Clone, cib: Cib) -> bool:
+    active = _active(clone, cib)
+    return len({node for node, _ in active}) < len({number_of(entry.id) for _, entry in active})
+
+
+def _active(clone: Clone, cib: Cib) -> list[tuple[str, ResourceHistory]]:
+    """What runs of a set, each with its node; not on one that is lost."""
+    names = {part.id for part in tree(clone)}
+    entries = ((state.name, entry) for state in cib.node_states if state.in_ccm for entry in state.resources)
+    return [(node, entry) for node, entry in entries if base_of(entry.id) in names and history.is_active(entry)]
+
+
+def _sets(cib: Cib) -> dict[str, Clone]:
+    return {top.id: top for top in cib.resources if isinstance(top, Clone) and _has_own_disks(top)}
 
 
 def _has_own_disks(resource: Resource) -> bool:

@@ -19,6 +19,7 @@ from hamgr.controller.placement.node_constraints import (
     tolerations_of,
     while_another_can,
 )
+from hamgr.controller.placement.spread import with_closed_nodes
 from hamgr.scheduler import schedule
 
 
@@ -65,7 +66,8 @@ class StartRules:
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
         rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
-        self._cluster_state.set_rules(while_another_can(cib, rules, int(self._now())))
+        now, before = int(self._now()), self._cluster_state.rules
+        self._cluster_state.set_rules(with_closed_nodes(cib, while_another_can(cib, rules, now), before, now))
 
     def end_unwanted_waits(self) -> None:
         """After an order: what would not be started anyway waits for nothing. Raises NotYet."""

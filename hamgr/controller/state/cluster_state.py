@@ -22,7 +22,7 @@ from hamgr.controller.nodes.removal import in_standby, kept, leaving
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.placement.bars import Bars, with_bars
 from hamgr.controller.placement.node_constraints import NodeRule, located, while_another_can
-from hamgr.controller.placement.spread import spread
+from hamgr.controller.placement.spread import spread, with_closed_nodes
 from hamgr.controller.state import homes
 from hamgr.controller.state.homes import HOMES, Homes
 from hamgr.controller.state.overrides import Overrides
@@ -252,7 +252,8 @@ class ClusterState:
         """As `assemble`, of another configuration or other overrides than those in force: what would be left without a
         node then may use a cordoned one. now: seconds since the epoch."""
         overrides = self._overrides if overrides is None else overrides
-        rules = while_another_can(self._put_together(configuration, dc, overrides, ()), self._rules, now)
+        unruled = self._put_together(configuration, dc, overrides, ())
+        rules = with_closed_nodes(unruled, while_another_can(unruled, self._rules, now), self._rules, now)
         return self._put_together(configuration, dc, overrides, rules)
 
     def _put_together(self, configuration: Cib, dc: str, overrides: Overrides, rules: Sequence[NodeRule]) -> Cib:
@@ -265,7 +266,7 @@ class ClusterState:
         whole = preference_rule.drawn(
             replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=dc)
         )
-        return spread(located(whole, rules) if rules else whole)
+        return spread(located(whole, rules) if rules else whole, rules)
 
     def leaving(self, configuration: Cib) -> tuple[str, ...]:
         """The nodes on record that the configuration does not name any more."""

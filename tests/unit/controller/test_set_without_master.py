@@ -247,7 +247,47 @@ def test_an_instance_that_cannot_be_started_on_its_node_is_started_beside_anothe
     assert day.trace == ["stop db:1@n3", "stop disk:1@n3", "start disk:1@n2", "start db:1@n2"], "the master stays"
 
 
-def test_not_so_beside_a_master_that_serves() -> None:
+KEPT_OFF_N1 = {
+    "rule": ["location: {resource: a, rules: [{score: -INFINITY, rule: '#uname eq n1'}]}"],
+    "finite score": ["location: {resource: a, node: n1, score: -5}"],
+    "colocation": [
+        "app",
+        "location: {resource: app, node: n1, score: INFINITY}",
+        "colocation: {resource: a, with: app, score: -INFINITY}",
+    ],
+}
+
+
+@pytest.mark.parametrize("how", KEPT_OFF_N1)
+@pytest.mark.parametrize("fault", ["start fails", "node is lost"])
+def test_an_empty_node_that_the_set_may_not_use_is_no_room(how: str, fault: str) -> None:
+    day = BadNode(file_with("pair", *KEPT_OFF_N1[how]))
+    day.rest()
+    assert day.masters() == [("db:0", "n2")]
+    day.trace.clear()
+    if fault == "node is lost":
+        day.lose("n2")
+    else:
+        day.is_bad = True
+        day.sick.add(("db:0", "n2"))
+    assert not [code for code in findings(day) if code.startswith("kept-off")]
+    assert (day.masters(), day.where("db:1")) == ([("db:0", "n3")], ["n3"])
+    assert "stop db:1@n3" not in day.trace
+
+
+def test_the_only_replica_is_started_beside_its_master_if_it_can_be_nowhere_else() -> None:
+    """With `on_replica_loss: block` all commits wait for it."""
+    day = day_with("pair", "threshold 1")
+    day.order("standby", node="n1", on=True)
+    day.sick.add(("db:1", "n3"))
+    findings(day)
+    assert (day.masters(), day.where("db:1")) == ([("db:0", "n2")], ["n2"])
+    day.order("cleanup")
+    findings(day)
+    assert (day.masters(), day.where("db:1")) == ([("db:0", "n2")], ["n3"])
+
+
+def test_not_so_a_further_replica() -> None:
     day = day_with("three", "threshold 1")
     day.sick.add(("db:1", "n3"))
     findings(day)
