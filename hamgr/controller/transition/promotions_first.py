@@ -43,7 +43,17 @@ def starts_last(transition: Transition, clone: str, members: Collection[str], *,
     gone = begun | with_what_waits(transition.edges, waiting)
     if promotes & gone or any(action.task == "stonith" and action.id in gone for action in transition.actions):
         return transition
-    return without(transition, gone)
+    return without(_past_other_starts(transition, clone, members), gone)
+
+
+def _past_other_starts(transition: Transition, clone: str, members: Collection[str]) -> Transition:
+    """The transition in which the start of a clone waits for no other start. With nothing left to start it is a pseudo
+    action before the promotion, which an order of the starts does not concern."""
+    own = {action.id for action in transition.actions if action.resource == clone and action.task == "start"}
+    own |= {action.id for action in transition.actions if action.key == f"{clone}_pre_notify_start_0"}
+    others = (a for a in transition.actions if a.resource != clone and base_of(a.resource) not in members)
+    starts = {action.id for action in others if action.task in ("start", "running")}
+    return replace(transition, edges=tuple(e for e in transition.edges if not (e[0] in starts and e[1] in own)))
 
 
 def stops_last(transition: Transition, clone: str, members: Collection[str], needless: Collection[str]) -> Transition:

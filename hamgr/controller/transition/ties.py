@@ -43,18 +43,21 @@ def in_line_with(
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
-def ordered_after(cib: Cib, names: Iterable[str], kind: str = "") -> dict[str, set[str]]:
+def ordered_after(cib: Cib, names: Iterable[str], then: str, kind: str = "") -> dict[str, set[str]]:
     """Of each of these primitives, what a mandatory order may have wait for the start of its group or clone; of a set
-    of resources, all others in it. Those after which nothing comes are left out. kind: of such orders alone."""
+    of resources, all others in it. Those after which nothing comes are left out. then: the action that
+    waits, start or promote. kind: of such orders alone."""
     orders = (each for each in cib.constraints if isinstance(each, Order) and _is_need(each, optional=False))
     chosen = (order for order in orders if order.first_action in ("", "start") and kind in ("", *_kinds(order)))
+    if then == "promote":  # what is ordered to start runs already, or its promotion waits for its own start
+        chosen = (order for order in chosen if then in (order.then_action, *(one.action for one in order.sets)))
     sides = [side for order in chosen for side in _sides(order)]
     tops, found = _tops(cib) if sides else {}, {}
     for name in names if sides else ():
         own = _places([name], tops)
         wholes = {part.id for place in own for part in tree(cib.resources[place]) if not isinstance(part, Primitive)}
         wholes |= {tag for tag, members in cib.tags.items() if wholes.intersection(members)}
-        if later := _places((each for first, then in sides if wholes.intersection(first) for each in then), tops) - own:
+        if later := _places((each for first, last in sides if wholes.intersection(first) for each in last), tops) - own:
             found[name] = _names(cib, later)
     return found
 

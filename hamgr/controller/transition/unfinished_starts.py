@@ -35,15 +35,15 @@ def after_unfinished_starts(
     absent = {(member, node) for name, node in pending for member in (name, *companions(name))}
     new = [action for action in ups if action.task == "promote" or (action.entry, action.node) not in absent]
     names = {base_of(action.resource) for action in unfinished if new}
-    later = ordered_after(cib, names) if names else {}
-    doubtful = [action for action in new if any(base_of(action.resource) in each for each in later.values())]
+    later = {task: ordered_after(cib, names, then=task) if names else {} for task in ("start", "promote")}
+    doubtful = [action for action in new if any(base_of(action.resource) in e for e in later[action.task].values())]
     if not doubtful:
         return transition
     starts = {(action.entry, action.node) for action in new if action.task == "start"}
     supposed = schedule(_without(cib, absent, starts))
     possible = walkable(supposed.actions, supposed.edges)
     all_the_same = {_deed(action) for action in supposed.actions if action.id in possible}
-    in_turn = set[str]().union(*ordered_after(cib, names, kind="serialize").values())  # they need nothing, and wait
+    in_turn = set[str]().union(*ordered_after(cib, names, "start", "serialize").values())  # they need nothing, and wait
     needy = [action for action in doubtful if _deed(action) not in all_the_same or base_of(action.resource) in in_turn]
     edges = tuple(_edges(transition, unfinished, needy, later))
     return replace(transition, edges=(*transition.edges, *edges)) if edges else transition
@@ -75,9 +75,12 @@ def _deed(action: GraphAction) -> tuple[str, str, str]:
 
 
 def _edges(
-    transition: Transition, starts: Iterable[GraphAction], needy: Iterable[GraphAction], later: Mapping[str, set[str]]
+    transition: Transition,
+    starts: Iterable[GraphAction],
+    needy: Iterable[GraphAction],
+    later: Mapping[str, Mapping[str, set[str]]],
 ) -> Iterator[tuple[int, int]]:
     for start, action in product(starts, needy):
-        is_ordered = base_of(action.resource) in later.get(base_of(start.resource), ())
+        is_ordered = base_of(action.resource) in later[action.task].get(base_of(start.resource), ())
         if is_ordered and start.id not in with_what_waits(transition.edges, [action.id]):  # or neither would ever come
             yield start.id, action.id

@@ -321,6 +321,20 @@ def test_what_is_serialized_with_a_group_waits_though_it_needs_nothing() -> None
     assert day.where("y") == []
 
 
+@pytest.mark.parametrize("shape", ["primitive", "group"])
+@pytest.mark.parametrize("kind", ["kind: Serialize", "kind: Optional", "symmetrical: false"])
+def test_an_order_of_the_starts_holds_up_no_promotion(shape: str, kind: str) -> None:
+    day = OrderedDay("pair", {"x": shape}, [], f"order: {{first: x, then: a, {kind}}}")
+    day.rest()
+    last, (master,) = day.members_of["x"][-1], day.masters()
+    day.sick.add((last, *day.where(last)))
+    day.hold(f"start {last}")
+    day.sick.add(master)
+    day.rest()
+    assert [name for name, _ in day.masters()] == ["db:1"]
+    assert kind == "kind: Optional" or not day.where("db:0")
+
+
 def test_the_rest_of_a_group_whose_start_is_made_again_does_not_wait_for_a_spare_instance() -> None:
     day = OrderedDay("group", {"x": "clone"}, [Order("x", "a", symmetrical=False)])
     day.rest()
