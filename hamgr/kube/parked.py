@@ -29,7 +29,6 @@ from hamgr.kube.objects import (
     labels_of,
     name_of,
     namespace_of,
-    pod_name,
     revision_of,
     uid_of,
 )
@@ -127,14 +126,10 @@ def is_known_to_controller(kube: Kube, attachment: Attachment, pv: str, namespac
     made = datetime.fromisoformat(attachment.created_at)
     if (kube.now() - made).total_seconds() >= _CATCHES_UP_S or _has_begun_since(kube, made):
         return True
-
-    def tells(event: Obj) -> bool:
-        """Of any pod of ours on that node: the resource may have been renamed since."""
-        is_there = str(event["involvedObject"].get("name")).endswith(pod_name("", attachment.node))
-        at = event.get("lastTimestamp")
-        return is_there and f'"{pv}"' in str(event.get("message")) and bool(at and datetime.fromisoformat(at) >= made)
-
-    return any(map(tells, _events(kube, namespace, "reason=SuccessfulAttachVolume")))
+    # Of any pod: it may have been for one that has another name by now, or for somebody else's.
+    events = _events(kube, namespace, "reason=SuccessfulAttachVolume")
+    times = (event.get("lastTimestamp") for event in events if f'"{pv}"' in str(event.get("message")))
+    return any(at and datetime.fromisoformat(at) >= made for at in times)
 
 
 def _has_begun_since(kube: Kube, at: datetime) -> bool:

@@ -854,7 +854,7 @@ def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
 
     def parked_after(pv: str, year: int) -> ActionResult:
-        about = {"kind": "Pod", "namespace": "default", "name": "renamed-n1"}
+        about = {"kind": "Pod", "namespace": "default", "name": "backup"}
         event = {"metadata": {"name": f"{pv}-{year}"}, "involvedObject": about, "reason": "SuccessfulAttachVolume"}
         told = {
             "message": f'AttachVolume.Attach succeeded for volume "{pv}" ',
