@@ -17,6 +17,7 @@ from hamgr.kube.volumes import (
     claims_of,
     delete_attachment,
     in_use,
+    is_for_one_node,
     note_let_go,
     note_not_attached,
     written_sources,
@@ -34,8 +35,9 @@ def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     modes = {claim: access_modes(look_up(ctx, PVC, claim, namespace)) for claim in claims_of(wanted)}
     for claim in (claim for claim in modes if "ReadWriteOncePod" in modes[claim]):
         return f"claim {claim} is ReadWriteOncePod, which allows one pod at a time"
-    if not (claims := [claim for claim in modes if "ReadWriteOnce" in modes[claim]]):
+    if not any("ReadWriteOnce" in each for each in modes.values()):
         return "it has no ReadWriteOnce claim to wait for, so it would start at once"
+    claims = (claim for claim in modes if is_for_one_node(wanted, claim, modes[claim]))
     return next(filter(None, (_why_it_would_come(ctx, namespace, claim) for claim in claims)), "")
 
 

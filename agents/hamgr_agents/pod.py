@@ -75,6 +75,7 @@ from hamgr.kube.volumes import (
     access_modes,
     attachments_among,
     claims_of,
+    read_claims,
 )
 from hamgr_agents.departure import why_it_may_start, why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
@@ -497,9 +498,10 @@ class PodAgent(Agent):
         """
         claims, attached = self._contested(ctx, pod)
         namespaces, own = {namespace for namespace, _ in claims}, [(ctx.text("namespace"), name_of(pod))]
+        read = [(ctx.text("namespace"), claim) for claim in read_claims(pod)]
 
         def judge(pods: list[Obj]) -> Rival | None:
-            found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached)
+            found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached, read=read)
             return found[0] if found else None
 
         if watched:

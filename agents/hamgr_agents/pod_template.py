@@ -30,6 +30,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import SCHEDULER
 from hamgr.kube.template_text import load_template
 from hamgr.kube.volumes import before_scaling, claims_of_set, pod_of_set
+from hamgr_agents.binding import SELECTED_NODE
 
 ANNOTATION_TEMPLATE = "hamgr.io/template"
 """Fingerprint of what the pod was made from: a parked pod made from another template is not adopted."""
@@ -46,6 +47,7 @@ _FOREIGN_LABELS = (
     "statefulset.kubernetes.io/pod-name",
     "apps.kubernetes.io/pod-index",
 )
+
 # It is hamgr that decides when the pod leaves an unreachable node, not Kubernetes' taint manager after five minutes.
 _TOLERATED = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
@@ -194,6 +196,14 @@ def _checked(template: Obj, what: str) -> Obj:
     return template
 
 
+def _select_for_ephemeral_volumes(spec: Obj, node: str) -> None:
+    """Most classes make a volume once Kubernetes' scheduler has named its node, and that sees no pod of ours."""
+    for volume in spec.get("volumes") or []:
+        if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
+            metadata = claim.get("metadata") or {}
+            claim["metadata"] = metadata | {"annotations": (metadata.get("annotations") or {}) | {SELECTED_NODE: node}}
+
+
 def render(template: Mapping[str, Any], *, cluster: str, instance: str, node: str, namespace: str) -> Obj:
     """The pod of a resource, or of an instance of a globally-unique clone, for ``node``: labeled as hamgr's own,
     fingerprinted, inert until it is bound to it."""
@@ -208,6 +218,7 @@ def render(template: Mapping[str, Any], *, cluster: str, instance: str, node: st
     annotations = {k: v for k, v in (metadata.get("annotations") or {}).items() if k != ANNOTATION_PARKED}
     lasting = {k: v for k, v in annotations.items() if k != ANNOTATION_DONORS}
     annotations[ANNOTATION_TEMPLATE] = fingerprint((spec, labels, lasting))
+    _select_for_ephemeral_volumes(spec, node)
     return {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+from hamgr.kube.objects import listed_in
 from hamgr.kube.template_text import load_template
 
 
@@ -28,9 +29,3 @@ def spec_in(template: str) -> Mapping[str, Any]:
 def volumes_in(template: str) -> list[dict[str, Any]]:
     """The volumes of that spec."""
     return listed_in(spec_in(template), "volumes")
-
-
-def listed_in(spec: Mapping[str, Any], field: str) -> list[dict[str, Any]]:
-    """The mappings in a list of a pod spec, whatever else somebody has written there."""
-    listed = spec.get(field)
-    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from hamgr.fencer import obstacles
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord, Pattern, PodRef, Target, VolumeRef
 from hamgr.fencer.seen import AttachmentSeen, NodeSeen, PodSeen, RivalSeen
@@ -43,10 +44,7 @@ OWNER_ANNOTATION = "hamgr.io/out-of-service"
 OWN_TAINT = {"key": nodes.OUT_OF_SERVICE, "value": "hamgr", "effect": "NoSchedule"}
 """The key alone makes Kubernetes release volumes; the effect NoExecute would evict everybody's pods."""
 
-# Pod volumes that live and die with the node or the pod, or that are not written: no second writer through them.
-_HARMLESS = frozenset({"emptyDir", "configMap", "secret", "projected", "downwardAPI", "hostPath", "gitRepo", "image"})
 _WORKLOADS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
-_LOCAL_PVS = frozenset({"local", "hostPath"})
 _ATTACHER_FINALIZER = "external-attacher/"
 _FEW = 3
 """So many objects are read one by one; of more their whole collection is, which is one request."""
@@ -80,7 +78,6 @@ def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
             finder.add_pattern(pattern)
         elif not pattern.planned:  # the object may be of a later pod than the one that was started
             finder.add_volumes(pattern)
-    obstacles = finder.obstacles  # also of pods that are fenced along
     for pod in _sharers(on_node, chosen, finder.found):
         if _is_ours(pod, target, cluster):
             chosen.append(pod)
@@ -88,10 +85,10 @@ def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
         else:
             volume = next(v for v in finder.found if v.claim in volumes.claims_of(pod))
             told = f"{namespace_of(pod)}/{name_of(pod)}"
-            obstacles.append(reason("foreign-pod", pod=told, pv=volume.pv, node=target.node))
+            finder.obstacles.append(reason("foreign-pod", pod=told, pv=volume.pv, node=target.node))
     found = finder.with_attachments()
     passive = frozenset(driver for driver in {v.driver for v in found} if not volumes.attach_required(kube, driver))
-    return Discovery(node, tuple(pod_ref(pod) for pod in chosen), found, tuple(obstacles), passive)
+    return Discovery(node, tuple(pod_ref(pod) for pod in chosen), found, tuple(finder.obstacles), passive)
 
 
 def merged(record: FenceRecord, found: Discovery) -> FenceRecord:
@@ -282,7 +279,7 @@ class _VolumeFinder:
         return tuple(self._by_pv.values())
 
     def add_pod(self, pod: Mapping[str, Any]) -> None:
-        self._add_volumes(namespace_of(pod), name_of(pod), (pod.get("spec") or {}).get("volumes") or [])
+        self._add_volumes(namespace_of(pod), name_of(pod), volumes.volumes_as_used(pod.get("spec") or {}))
 
     def add_pattern(self, pattern: Pattern) -> None:
         """The volumes of a pod without an object."""
@@ -299,37 +296,23 @@ class _VolumeFinder:
                 unknown = f"{pattern.workload}, which would tell, not found"
                 self.obstacles.append(reason("volume-unprovable", volume="of unknown name", pod=told, kind=unknown))
             return
-        volumes_of_it = ((spec.get("template") or {}).get("spec") or {}).get("volumes") or []
-        self._add_volumes(pattern.namespace, pattern.name, volumes_of_it, planned=planned)
-        for claim in volumes.claims_of_set(name, spec, pattern.number).values():
-            self.add_claim(pattern.namespace, claim, told, planned=planned)
+        made = volumes.claims_of_set(name, spec, pattern.number).items()
+        lent = volumes.volumes_as_used((spec.get("template") or {}).get("spec") or {})
+        lent += [{"name": volume, "persistentVolumeClaim": {"claimName": claim}} for volume, claim in made]
+        self._add_volumes(pattern.namespace, pattern.name, lent, planned=planned)
 
     def add_volumes(self, pattern: Pattern) -> None:
         """The volumes that a pattern lists itself."""
         self._add_volumes(pattern.namespace, pattern.name, json.loads(pattern.volumes), planned=pattern.planned)
 
-    def _add_volumes(
-        self, namespace: str, pod: str, listed: Iterable[Mapping[str, Any]], *, planned: bool = False
-    ) -> None:
+    def _add_volumes(self, namespace: str, pod: str, listed: Sequence[Obj], *, planned: bool = False) -> None:
         told = f"{namespace}/{pod}"
-        for volume in listed:
-            name = str(volume.get("name"))
-            kind = next((key for key in volume if key != "name"), "")
-            source = volume.get(kind) or {}
-            if not isinstance(source, dict) or (kind == "persistentVolumeClaim" and "claimName" not in source):
-                continue  # a slip in a template, of which no API server has ever made a pod
-            if kind == "persistentVolumeClaim":
-                self._add_claim_of(told, namespace, str(source["claimName"]), planned=planned)
-            elif kind == "ephemeral":
-                self._add_claim_of(told, namespace, f"{pod}-{name}", planned=planned)
-            elif kind not in _HARMLESS and not source.get("readOnly"):
-                self.obstacles.append(reason("volume-unprovable", volume=name, pod=told, kind=kind))
+        self.obstacles += obstacles.beside_claims(listed, told)
+        for claim, read_only in obstacles.claims_among(listed):
+            self._users[namespace, claim].add(told)
+            self.add_claim(namespace, claim, told, planned=planned or read_only, read_only=read_only)
 
-    def _add_claim_of(self, pod: str, namespace: str, claim: str, *, planned: bool) -> None:
-        self._users[namespace, claim].add(pod)
-        self.add_claim(namespace, claim, pod, planned=planned)
-
-    def add_claim(self, namespace: str, claim: str, user: str, *, planned: bool = False) -> None:
+    def add_claim(self, namespace: str, claim: str, user: str, *, planned: bool, read_only: bool = False) -> None:
         """A claim's disk. planned: no recorded start names it, so one that does not exist was never used: it is no
         obstacle. Should it have existed once, its former disks are taken from the node if they are attached there."""
         try:
@@ -347,7 +330,10 @@ class _VolumeFinder:
         except NotFound:
             self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind="volume not found"))
             return
-        self._add_pv(pv, namespace, claim, user)
+        self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only)
+        if obstacles.is_to_detach(pv, read_only=read_only):
+            volume = volumes.volume_of(pv)
+            self._by_pv[volume.pv] = VolumeRef(volume.pv, volume.driver, volume.handle, namespace, claim)
 
     def _read(self, kind: Kind, name: str, namespace: str = "") -> Obj:
         """One object. Raises NotFound."""
@@ -360,17 +346,6 @@ class _VolumeFinder:
         if name not in self._listed[collection]:
             raise NotFound(404, "NotFound", f"there is no {kind.name} {name}")
         return self._listed[collection][name]
-
-    def _add_pv(self, pv: Obj, namespace: str, claim: str, user: str) -> None:
-        spec = pv.get("spec") or {}
-        if spec.get("csi"):
-            volume = volumes.volume_of(pv)
-            self._by_pv[volume.pv] = VolumeRef(volume.pv, volume.driver, volume.handle, namespace, claim)
-        elif not _LOCAL_PVS & spec.keys():
-            known = {"capacity", "accessModes", "claimRef", "storageClassName", "nodeAffinity", "mountOptions"}
-            kinds = spec.keys() - known - {"persistentVolumeReclaimPolicy", "volumeMode", "volumeAttributesClassName"}
-            kind = ", ".join(sorted(kinds)) or "unknown"
-            self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind=kind))
 
     def with_attachments(self) -> tuple[VolumeRef, ...]:
         """The volumes with their attachments to the node, one list call for all."""

@@ -19,7 +19,7 @@ _TEXTS = {
     "scheduler": "the scheduler asked for it: {why}",
     # why a level cannot prove anything here; each level has some of its own
     "volume-unprovable": "volume {volume} of pod {pod} is no CSI volume ({kind}), and nothing tells when a node can "
-    "no longer write to it: use level node, watchdog or manual",
+    "no longer write to it: mount it readOnly, or use level node, watchdog or manual",
     "foreign-pod": "pod {pod}, which is not managed by hamgr, uses the same volume {pv} on {node}: stop it, or use "
     "level node",
     "attachment-unguarded": "VolumeAttachment {name} says attached but carries no finalizer of the CSI attacher, so "

@@ -139,3 +139,9 @@ def annotations_of(obj: Mapping[str, Any]) -> Mapping[str, str]:
 def is_terminating(obj: Mapping[str, Any]) -> bool:
     """Deletion was asked for and is not over."""
     return bool(obj["metadata"].get("deletionTimestamp"))
+
+
+def listed_in(spec: Mapping[str, Any], field: str) -> list[dict[str, Any]]:
+    """The mappings in a list of a pod spec, whatever else somebody has written there."""
+    listed = spec.get(field)
+    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []

@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -27,6 +27,7 @@ from hamgr.kube.objects import (
     Obj,
     annotations_of,
     is_terminating,
+    listed_in,
     name_of,
     namespace_of,
     revision_of,
@@ -34,10 +35,8 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 
-# Pod volumes that live and die with one pod, or that no pod writes.
-_OF_ONE_POD = frozenset(
-    {"emptyDir", "configMap", "secret", "projected", "downwardAPI", "ephemeral", "gitRepo", "image"}
-)
+OF_ONE_POD = frozenset({"emptyDir", "configMap", "secret", "projected", "downwardAPI", "ephemeral", "gitRepo", "image"})
+"""Kinds of volumes that live and die with one pod, or that no pod writes."""
 
 SINGLE_WRITER = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
 """Access modes of a claim to which one pod at a time may write; Kubernetes keeps to that for nodes, not for pods."""
@@ -144,6 +143,17 @@ def written_claims(pod: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(c["claimName"] for name, c in claims if c and name in written and not c.get("readOnly"))
 
 
+def read_claims(pod: Mapping[str, Any]) -> set[str]:
+    """The claims of which a pod's volumes say `readOnly`, all that name them."""
+    sources = [v["persistentVolumeClaim"] for v in listed_in(pod["spec"], "volumes") if v.get("persistentVolumeClaim")]
+    return {each["claimName"] for each in sources} - {each["claimName"] for each in sources if not each.get("readOnly")}
+
+
+def is_for_one_node(pod: Mapping[str, Any], claim: str, modes: Collection[str]) -> bool:
+    """Whether a claim of a pod must not be attached to a second node: it is written, or is meant for one."""
+    return claim in written_claims(pod) or not SINGLE_WRITER.isdisjoint(modes)
+
+
 def pod_of_set(name: str, spec: Mapping[str, Any], number: int = 0) -> str:
     """The name of a StatefulSet's pod, counted from the first one. spec: the set's."""
     return f"{name}-{int((spec.get('ordinals') or {}).get('start') or 0) + number}"
@@ -175,14 +185,32 @@ def written_sources(pod: Mapping[str, Any]) -> tuple[str, ...]:
 
 def _written_mounts(pod: Mapping[str, Any]) -> set[str]:
     """The names of the volumes that some container of a pod mounts for writing."""
-    spec = pod.get("spec") or {}
-    containers = [*(spec.get("initContainers") or []), *(spec.get("containers") or [])]
-    mounts = [mount for container in containers for mount in container.get("volumeMounts") or []]
-    return {str(mount.get("name")) for mount in mounts if not mount.get("readOnly")}
+    return {str(mount.get("name")) for mount in _mounts(pod.get("spec") or {}) if not mount.get("readOnly")}
+
+
+def _mounts(spec: Mapping[str, Any]) -> list[Obj]:
+    """Of all containers, raw block devices among them."""
+    containers = (each for kind in ("initContainers", "containers") for each in listed_in(spec, kind))
+    return [
+        mount for each in containers for kind in ("volumeMounts", "volumeDevices") for mount in listed_in(each, kind)
+    ]
+
+
+def volumes_as_used(spec: Mapping[str, Any]) -> list[Obj]:
+    """The volumes of a pod spec; of one that all containers mount read-only, its source says `readOnly` as well."""
+    mounts = _mounts(spec)
+    written = {str(mount.get("name")) for mount in mounts if not mount.get("readOnly")}
+    read = {str(mount.get("name")) for mount in mounts} - written
+
+    def marked(source: object) -> object:
+        return source | {"readOnly": True} if isinstance(source, dict) else source
+
+    volumes = listed_in(spec, "volumes")
+    return [{key: marked(v[key]) for key in v} if str(v.get("name")) in read else v for v in volumes]
 
 
 def _outlives(volume: Mapping[str, Any]) -> bool:
-    kinds = volume.keys() - {"name", "persistentVolumeClaim"} - _OF_ONE_POD
+    kinds = volume.keys() - {"name", "persistentVolumeClaim"} - OF_ONE_POD
     return any(not (volume[kind] or {}).get("readOnly") for kind in kinds)
 
 

@@ -10,11 +10,11 @@ from hamgr.cib.model import Cib, Primitive
 from hamgr.clusterfile.agents import Agents
 from hamgr.controller.disks.workloads import Source
 from hamgr.controller.placement.bars import Bars
-from hamgr.controller.templates import listed_in, spec_in
+from hamgr.controller.templates import spec_in
 from hamgr.controller.transition.disk_order import holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
-from hamgr.kube.objects import Obj, name_of
+from hamgr.kube.objects import Obj, listed_in, name_of
 from hamgr.kube.volumes import claims_of_set
 
 

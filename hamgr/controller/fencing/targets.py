@@ -13,13 +13,14 @@ from hamgr.cib.model import Cib
 from hamgr.clusterfile.agents import Agents
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.nodes.removal import running_on
-from hamgr.controller.templates import volumes_in
+from hamgr.controller.templates import spec_in
 from hamgr.controller.transition.disk_order import MAKE_PODS, disks_of, holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.fencer.records import Pattern, Target
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, home_of, instance_of, is_instance, name_of, namespace_of, pod_name
 from hamgr.kube.pods import node_of
+from hamgr.kube.volumes import volumes_as_used
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +132,7 @@ def _pattern(instance: str, node: str, params: Mapping[str, str]) -> Pattern:
 
 def _listed(values: Mapping[str, str]) -> list[dict[str, Any]]:
     """The volumes of the pod that an instance with these parameters is."""
-    listed = volumes_in(values.get("template", ""))
+    listed = volumes_as_used(spec_in(values.get("template", "")))
     if values.get("image") and values.get("claim"):
         listed.append({"name": "data", "persistentVolumeClaim": {"claimName": values["claim"]}})
     return listed

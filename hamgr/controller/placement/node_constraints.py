@@ -18,10 +18,11 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
-from hamgr.controller.templates import listed_in, spec_in
+from hamgr.controller.templates import spec_in
 from hamgr.controller.tree import is_unique, primitives, tree, values_of
 from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
+from hamgr.kube.objects import listed_in
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
 

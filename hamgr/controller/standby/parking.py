@@ -72,6 +72,7 @@ from hamgr.kube.volumes import (
     attachment_of,
     claims_of,
     in_use,
+    is_for_one_node,
     volume_of,
     written_sources,
 )
@@ -477,12 +478,12 @@ class Parking:
     def _is_safe(self, pod: Mapping[str, Any], cache: Cache) -> bool:
         """Whether nothing but a proof lets a second pod like this one write to what it writes to."""
         drivers = self._fences.config.drivers
-        claims = (cache.get(PVC, claim, namespace_of(pod)) for claim in claims_of(pod))
+        modes = ((claim, access_modes(cache.get(PVC, claim, namespace_of(pod)))) for claim in claims_of(pod))
         return not written_sources(pod) and all(
             volume is not None
             and volume.driver in drivers
-            and not (volume.multi_attach and "ReadWriteOnce" in access_modes(claim))
-            for claim, volume in zip(claims, _disks(pod, cache), strict=True)
+            and not (volume.multi_attach and is_for_one_node(pod, *claim))
+            for claim, volume in zip(modes, _disks(pod, cache), strict=True)
         )
 
     def _order(self, task: str, node: str, resource: str, agent: Agent, params: Mapping[str, str]) -> None:

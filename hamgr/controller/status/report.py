@@ -15,6 +15,7 @@ from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict
 from hamgr.cib import history
 from hamgr.controller.apart import Submit
+from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
@@ -31,6 +32,7 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
 from hamgr.kube import nodes as kube_nodes
 from hamgr.kube.cache import Cache
+from hamgr.scheduler.unpack.status import read_options
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.store.values import encode
@@ -339,6 +341,7 @@ class Reporter:
         yield from self._kept_back()
         yield from self._nodes_that_leave()
         yield from self._nodes_that_do_not_fence_themselves()
+        yield from self._unfenceable()
         yield from self._others()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)
@@ -426,6 +429,11 @@ class Reporter:
         """A DaemonSet may run on many more nodes than a cluster file names. Without a file all count."""
         members = self._observations.members
         return sorted(members if self._cluster.configuration is None else set(members) & set(self._cluster.nodes))
+
+    def _unfenceable(self) -> Iterator[Finding]:
+        file = self._cluster.file
+        if self._cache is not None and file is not None and read_options(self._cluster.cib(), int(self._now())).fencing:
+            yield from unfenceable(self._cache, self._fences.config, file.cluster, self._cluster_state.homes)
 
     def _nodes_that_do_not_fence_themselves(self) -> Iterator[Finding]:
         """Members for which level `watchdog` is configured and would be refused."""

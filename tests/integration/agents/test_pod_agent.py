@@ -893,6 +893,33 @@ def test_nothing_is_parked_that_would_get_one_of_its_disks_at_once(
     assert find(world.kube, "db-n2", "default") is None
 
 
+@pytest.mark.parametrize("mounts", ["volumeMounts", "volumeDevices", ""])
+def test_nor_what_writes_to_a_shared_claim_beside_its_disk(
+    world: ScriptedCluster, context: Context, agent: PodAgent, mounts: str
+) -> None:
+    """It would run once its disk is detached, whatever has become of the other one. One that only reads it may."""
+    world.add_volume("data")
+    world.add_volume("shared", modes=("ReadWriteMany",))
+    shared = {"name": "shared", "persistentVolumeClaim": {"claimName": "shared", "readOnly": not mounts}}
+    mount = {"name": "shared", "devicePath" if mounts == "volumeDevices" else "mountPath": "/shared"}
+    user = {"name": "user", "image": "i", mounts or "volumeMounts": [mount]}
+    both = WITH_DISK | {"volumes": [*WITH_DISK["volumes"], shared], "containers": [*WITH_DISK["containers"], user]}
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    agent.perform("park", context("db", "n2", template=both))
+    assert (find(world.kube, "db-n2", "default") is None) == bool(mounts)
+
+
+@pytest.mark.parametrize("first", ["db", "reader"])
+def test_a_reader_runs_beside_the_database(
+    world: ScriptedCluster, context: Context, agent: PodAgent, first: str
+) -> None:
+    world.add_volume("data")
+    read = {"name": WITH_DISK["volumes"][0]["name"], "persistentVolumeClaim": {"claimName": "data", "readOnly": True}}
+    templates = {"db": WITH_DISK, "reader": WITH_DISK | {"volumes": [read]}}
+    for name in sorted(templates, key=lambda name: name != first):
+        assert agent.perform("start", context(name, "n1", template=templates[name])).rc is Ocf.OK
+
+
 def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:

@@ -21,7 +21,7 @@ from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Pattern, Ph
 from hamgr.fencer.topology import Delay, FencingConfig, LevelConfig
 from hamgr.fencer.unfence import unfence, unfence_by_order
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import LABEL_ROLE, NODE, POD, PVC, SERVICE, STATEFUL_SET, VOLUME_ATTACHMENT
+from hamgr.kube.objects import LABEL_ROLE, NODE, POD, PV, PVC, SERVICE, STATEFUL_SET, VOLUME_ATTACHMENT
 from hamgr.kube.services import endpoints, lead_to
 
 LOST = reason("node-lost", node="n1")
@@ -248,6 +248,7 @@ def test_so_are_those_that_a_workloads_template_names(world: World, fence: RunFe
     [
         (Pattern("default", "db-n1", WITH_CLAIM), "driver-not-listed"),
         (Pattern("default", "db-n1", WITH_SHARE), "volume-unprovable"),
+        (Pattern("default", "db-n1", '[{"name": "data", "hostPath": {"path": "/mnt/nas"}}]'), "volume-unprovable"),
         (Pattern("default", "db-n1", "[]", "deployment/gone"), "volume-unprovable"),
     ],
 )
@@ -314,6 +315,21 @@ def test_a_claim_that_something_was_started_with_and_that_is_gone_leaves_its_dis
 ) -> None:
     record = fence(target=Target("n1", **started))
     assert (record.outcome, codes(record)) == (Outcome.FAILED, ["volume-unprovable"])
+
+
+def test_what_is_only_read_or_goes_with_its_pod_needs_no_proof(world: World, fence: RunFence) -> None:
+    """Kubernetes deletes the claim of an ephemeral volume with the pod, which a first attempt may have removed."""
+    spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadOnlyMany"], "nfs": {"server": "nas", "path": "/"}}
+    world.kube.post(PV.collection(), {"metadata": {"name": "nas"}, "spec": spec})
+    claim = {"accessModes": ["ReadOnlyMany"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "nas"}
+    world.kube.post(PVC.collection("default"), {"metadata": {"name": "nas"}, "spec": claim})
+    more = [
+        {"name": "nas", "persistentVolumeClaim": {"claimName": "nas", "readOnly": True}},
+        {"name": "tmp", "ephemeral": {"volumeClaimTemplate": {}}},
+    ]
+    pattern = Pattern("default", "db-n1", json.dumps([*json.loads(WITH_CLAIM), *more]))
+    record = fence(target=without_object(world, pattern))
+    assert [(proof.kind, proof.subject) for proof in record.proofs] == [("detached", "pv-1")]
 
 
 def test_a_disk_that_a_planned_claim_had_before_somebody_deleted_it_is_taken_from_the_node(

@@ -67,6 +67,13 @@ def test_a_pod_is_bound_named_and_labeled() -> None:
     assert labels["hamgr.io/role"] == "active"
 
 
+def test_the_claim_of_an_ephemeral_volume_is_made_for_the_pods_node() -> None:
+    scratch = {"name": "tmp", "ephemeral": {"volumeClaimTemplate": {"metadata": {"labels": {"a": "b"}}, "spec": {}}}}
+    (volume,) = rendered({"spec": SPEC | {"volumes": [scratch]}}, "n2")["spec"]["volumes"]
+    chosen = {"volume.kubernetes.io/selected-node": "n2"}
+    assert volume["ephemeral"]["volumeClaimTemplate"]["metadata"] == {"labels": {"a": "b"}, "annotations": chosen}
+
+
 def test_another_scheduler_could_place_it_on_its_own_node_alone() -> None:
     """An admission webhook may have given it one, which takes a parked pod to where its disk is."""
 

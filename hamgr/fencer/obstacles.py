@@ -1,0 +1,54 @@
+"""Which volumes of a pod could be written from another node as well, though no detach takes them from this one. Pure.
+
+Volumes are as `hamgr.kube.volumes.volumes_as_used` has them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from hamgr.fencer.reasons import Reason, reason
+from hamgr.kube.volumes import OF_ONE_POD, volume_of
+
+_CLAIM = "persistentVolumeClaim"
+_NO_SOURCES = frozenset(
+    {"capacity", "accessModes", "claimRef", "storageClassName", "nodeAffinity", "mountOptions"}
+    | {"persistentVolumeReclaimPolicy", "volumeMode", "volumeAttributesClassName"}
+)
+
+
+def claims_among(volumes: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, bool]]:
+    """Each claim, and whether it is only read."""
+    for source in (volume.get(_CLAIM) for volume in volumes):
+        if isinstance(source, dict) and "claimName" in source:  # else a slip, of which no API server has made a pod
+            yield str(source["claimName"]), bool(source.get("readOnly"))
+
+
+def beside_claims(volumes: Sequence[Mapping[str, Any]], pod: str) -> Iterator[Reason]:
+    """Of the volumes that are no claims. pod: NAMESPACE/NAME.
+
+    A hostPath may be a file system that all nodes have mounted. Beside a claim that is written it is taken for the
+    node's own, such as its time zone; without one it is where the data are.
+    """
+    has_disk = any(not is_read for _, is_read in claims_among(volumes))
+    for volume in volumes:
+        kind = next((key for key in volume if key != "name"), "")
+        source = volume.get(kind) or {}
+        is_harmless = kind in OF_ONE_POD or kind == _CLAIM or (kind == "hostPath" and has_disk)
+        if isinstance(source, dict) and not is_harmless and not source.get("readOnly"):
+            yield reason("volume-unprovable", volume=str(volume.get("name")), pod=pod, kind=kind)
+
+
+def is_to_detach(pv: Mapping[str, Any], *, read_only: bool) -> bool:
+    """Whether a fence takes it from the node: a disk that is written, or that one node has at a time."""
+    return bool((pv.get("spec") or {}).get("csi")) and not (read_only and volume_of(pv).multi_attach)
+
+
+def of_claim(pv: Mapping[str, Any], claim: str, pod: str, *, read_only: bool) -> Iterator[Reason]:
+    """Of the PersistentVolume behind a claim. A path that is bound to its node is written from no other."""
+    spec = pv.get("spec") or {}
+    is_local = "local" in spec or ("hostPath" in spec and spec.get("nodeAffinity"))
+    if not (read_only or is_local or spec.get("csi")):
+        kind = ", ".join(sorted(spec.keys() - _NO_SOURCES)) or "unknown"
+        yield reason("volume-unprovable", volume=claim, pod=pod, kind=kind)
