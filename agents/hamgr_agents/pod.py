@@ -32,7 +32,6 @@ from hamgr.kube.objects import (
     PV,
     PVC,
     VOLUME_ATTACHMENT,
-    Kind,
     Obj,
     annotations_of,
     instance_of,
@@ -75,10 +74,10 @@ from hamgr.kube.volumes import (
     access_modes,
     attachments_among,
     claims_of,
-    read_claims,
 )
 from hamgr_agents.departure import why_it_may_start, why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
+from hamgr_agents.next_start import NextStart, missing_reference
 from hamgr_agents.observation import (
     Due,
     access,
@@ -102,7 +101,6 @@ from hamgr_agents.pod_template import (
     parked,
     parse_source,
     parse_template,
-    references,
     render,
     simple_template,
     workload_template,
@@ -238,6 +236,7 @@ class PodAgent(Agent):
 
     def __init__(self) -> None:
         self._patience = Patience()
+        self._next_start = NextStart()
 
     def to_record(self, params: Mapping[str, str]) -> dict[str, str]:
         """The template without what does not matter for the end of its pod."""
@@ -498,10 +497,9 @@ class PodAgent(Agent):
         """
         claims, attached = self._contested(ctx, pod)
         namespaces, own = {namespace for namespace, _ in claims}, [(ctx.text("namespace"), name_of(pod))]
-        read = [(ctx.text("namespace"), claim) for claim in read_claims(pod)]
 
         def judge(pods: list[Obj]) -> Rival | None:
-            found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached, read=read)
+            found = rivals(pods, claims, cluster=ctx.cluster, node=ctx.node, own=own, attached=attached)
             return found[0] if found else None
 
         if watched:
@@ -530,17 +528,12 @@ class PodAgent(Agent):
 
     def _missing(self, ctx: ActionContext, pod: Obj) -> str:
         """The claim, Secret or ConfigMap that the pod needs and that does not exist; empty: all are there."""
-        needed: list[tuple[Kind, str, str]] = [(PVC, claim, "a volume") for claim in claims_of(pod)]
-        needed += [(r.kind, r.name, r.used_for) for r in references(pod)]
         namespace = ctx.text("namespace")
-        for kind, name, used_for in needed:
-            try:
-                access(ctx).kube.get(kind.path(name, namespace))
-            except NotFound:
-                return f"{kind.name} {namespace}/{name}, needed for {used_for}, does not exist"
-            except Forbidden:
-                continue  # not ours to see: the kubelet will tell
-        return ""
+        for claim in claims_of(pod):
+            with contextlib.suppress(Forbidden):
+                if ask_for(ctx, PVC, claim, namespace) is None:
+                    return f"{PVC.name} {namespace}/{claim}, needed for a volume, does not exist"
+        return missing_reference(ctx, pod)
 
     def _unbound(self, ctx: ActionContext, pod: Obj) -> str:
         """The claim of the pod that has no volume yet; empty: all have one.
@@ -591,6 +584,8 @@ class PodAgent(Agent):
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
         result = self._patience.judge(ctx, pod, judged, answer)
+        if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
+            attributes |= self._next_start.attributes(ctx, pod)
         if result.rc not in RUNS or (is_up and not answer.trouble):
             attributes[f"{AILING}{ctx.name}"] = None
         return replace(result, attributes={**attributes, **result.attributes})

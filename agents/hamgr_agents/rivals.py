@@ -19,7 +19,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import has_ended, is_parked, node_of
-from hamgr.kube.volumes import Volume, claims_of, read_claims
+from hamgr.kube.volumes import Volume, claims_of
 from hamgr_agents.pod_template import ANNOTATION_TEMPLATE
 
 Claim = tuple[str, str]
@@ -55,20 +55,15 @@ def rivals(
     node: str,
     own: Collection[Claim],
     attached: Collection[str],
-    read: Collection[Claim] = (),
 ) -> list[Rival]:
     """The pods because of which nothing that writes to these claims may start on `node`, those that stay first.
 
     own: (namespace, name) of the pods that the start is about. attached: the nodes to which the disk is attached, or
     being attached: a pod of ours that is parked elsewhere has no part of the disk. One that no node has uses nothing.
-    read: those of the claims that are mounted read-only. On one node a reader of ours and a writer get along.
     """
     found = []
     for pod in pods:
-        shared = [(ns, c) for ns, c in claims if ns == namespace_of(pod) and c in claims_of(pod)]
-        if shared and node_of(pod) == node and not is_foreign(pod, cluster):
-            shared = [claim for claim in shared if claim not in read and claim[1] not in read_claims(pod)]
-        used = next(iter(shared), None)
+        used = next(((ns, c) for ns, c in claims if ns == namespace_of(pod) and c in claims_of(pod)), None)
         if used is None or not node_of(pod) or has_ended(pod) or (namespace_of(pod), name_of(pod)) in own:
             continue
         waits = is_parked(pod) and labels_of(pod).get(LABEL_CLUSTER) == cluster

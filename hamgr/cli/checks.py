@@ -25,12 +25,13 @@ def check_disks(cluster_file: ClusterFile, file: Path) -> None:
 def notes(cluster_file: ClusterFile) -> list[str]:
     """What is valid and yet to be known."""
     from hamgr.clusterfile.fencing import open_secrets
-    from hamgr.controller.disks.claims import loose_disks
+    from hamgr.controller.disks.claims import loose_disks, readers_beside_writers
 
     return [
         *bundle_notes(cluster_file),
         *_foreign_agents(cluster_file),
         *loose_disks(cluster_file.to_live_cib(), cluster_file.agents),
+        *readers_beside_writers(cluster_file.to_live_cib(), cluster_file.agents),
         *cluster_file.unused_options,
         *open_secrets(cluster_file.fencing),
     ]

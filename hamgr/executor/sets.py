@@ -28,6 +28,7 @@ __all__ = [
     "UNPROBED",
     "UNPROMOTED",
     "UNSAFE",
+    "UNSTARTABLE",
     "UNTENDED",
     "UNWATCHED",
     "WITNESS",
@@ -58,11 +59,13 @@ UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
 UNPROBED = "unprobed-"
 """Prefix of an attribute of any instance that says why its monitor would not notice a disk that hangs: a warning."""
+UNSTARTABLE = "unstartable-"
+"""Prefix of an attribute of any instance that runs and says what its next start would lack: a warning."""
 UNTENDED = "untended-"
 """Prefix of an attribute of a promoted instance that says why its agent cannot look after it: critical."""
 AILING = "ailing-"
 """Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNTENDED, AILING)
+PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNSTARTABLE, UNTENDED, AILING)
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

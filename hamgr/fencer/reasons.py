@@ -24,6 +24,8 @@ _TEXTS = {
     "level node",
     "attachment-unguarded": "VolumeAttachment {name} says attached but carries no finalizer of the CSI attacher, so "
     "its disappearance would prove nothing: use level node or manual",
+    "no-attachment": "{pv} is in use on {node} without a VolumeAttachment whose end could prove anything: if CSI "
+    "driver {driver} has attachRequired: false, use level node, watchdog or manual",
     "node-restarted": "node {node} has started again (boot id {boot_id}) after it was proved off, and may run its "
     "pods again",
     "no-pod": "there is no pod to stop on node {node}, so nothing shows how it ended",

@@ -143,12 +143,6 @@ def written_claims(pod: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(c["claimName"] for name, c in claims if c and name in written and not c.get("readOnly"))
 
 
-def read_claims(pod: Mapping[str, Any]) -> set[str]:
-    """The claims of which a pod's volumes say `readOnly`, all that name them."""
-    sources = [v["persistentVolumeClaim"] for v in listed_in(pod["spec"], "volumes") if v.get("persistentVolumeClaim")]
-    return {each["claimName"] for each in sources} - {each["claimName"] for each in sources if not each.get("readOnly")}
-
-
 def is_for_one_node(pod: Mapping[str, Any], claim: str, modes: Collection[str]) -> bool:
     """Whether a claim of a pod must not be attached to a second node: it is written, or is meant for one."""
     return claim in written_claims(pod) or not SINGLE_WRITER.isdisjoint(modes)

@@ -47,6 +47,20 @@ def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
             )
 
 
+def readers_beside_writers(cib: Cib, agents: Agents) -> Iterator[str]:
+    """On a disk for one node no pod is started beside another: while a reader has it mounted, nothing tells whether
+    the writer has let go of it."""
+    parts = [each for each in primitives(cib) if not holds_disk(agents, each.agent, values_of(each))]
+    writers = {claim: each for each in parts for claim in claims_written(each, {})}
+    for reader in parts:
+        for claim in sorted(writers.keys() & disks_of(values_of(reader)) - set(claims_written(reader, {}))):
+            if claim[1] not in _declared(writers[claim]):
+                yield (
+                    f"{reader.id} reads claim {'/'.join(claim)} of {writers[claim].id}: unless that is ReadWriteMany, "
+                    "whichever runs first keeps the other from starting; make it a container of the same pod"
+                )
+
+
 def _disks_and_pods(cib: Cib, agents: Agents) -> list[tuple[str, str]]:
     """By configured ids, as far as the file itself says who uses which claim."""
     parts = list(primitives(cib))
@@ -120,7 +134,7 @@ def refused_sharing(cib: Cib, agents: Agents) -> Iterator[str]:
         elif silent := [name for name in ids if claim[1] not in declared[name]]:
             yield (
                 f"{told}, and one pod at a time may write to a disk: give each a claim of its own, make one pod of "
-                f"them, mount it readOnly, or, if its access mode is ReadWriteMany, say `shared_claims: {claim[1]}` "
+                f"them, or, if its access mode is ReadWriteMany, say `shared_claims: {claim[1]}` "
                 f"({listed(silent)})"
             )
 

@@ -34,6 +34,7 @@ from hamgr.executor.sets import (
     AILING,
     UNPROBED,
     UNSAFE,
+    UNSTARTABLE,
 )
 from hamgr.kube.objects import pod_name
 
@@ -129,6 +130,7 @@ def _node_of(target: str) -> str:
 _WARNED_OF = {
     UNSAFE: ("writes-unsafe", "may lose acknowledged writes"),
     UNPROBED: ("disk-unprobed", "would not fail over if its disk hung"),
+    UNSTARTABLE: ("unstartable", "could not be started again, here or elsewhere"),
 }
 
 

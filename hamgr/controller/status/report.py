@@ -15,6 +15,7 @@ from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict
 from hamgr.cib import history
 from hamgr.controller.apart import Submit
+from hamgr.controller.fencing.targets import claims
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
 from hamgr.controller.nodes.membership import UP, MembershipState
@@ -431,9 +432,11 @@ class Reporter:
         return sorted(members if self._cluster.configuration is None else set(members) & set(self._cluster.nodes))
 
     def _unfenceable(self) -> Iterator[Finding]:
-        file = self._cluster.file
-        if self._cache is not None and file is not None and read_options(self._cluster.cib(), int(self._now())).fencing:
-            yield from unfenceable(self._cache, self._fences.config, file.cluster, self._cluster_state.homes)
+        if self._cache is None or (file := self._cluster.file) is None:
+            return
+        cib, homes = self._cluster.cib(), self._cluster_state.homes
+        if read_options(cib, int(self._now())).fencing:
+            yield from unfenceable(self._cache, self._fences.config, file.cluster, homes, claims(cib, file.agents))
 
     def _nodes_that_do_not_fence_themselves(self) -> Iterator[Finding]:
         """Members for which level `watchdog` is configured and would be refused."""

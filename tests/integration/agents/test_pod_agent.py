@@ -158,6 +158,26 @@ def test_a_missing_secret_is_named_and_nothing_is_created(
     assert agent.perform("start", context("db", "n1", template=template)).rc is Ocf.OK
 
 
+def test_a_secret_that_is_deleted_while_it_runs_is_told_of_until_it_is_back(
+    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr_agents.next_start._AGAIN_S", 0)
+    template = {"containers": [{"name": "main", "image": "i", "envFrom": [{"secretRef": {"name": "tls"}}]}]}
+    secret = world.kube.post(SECRET.collection("default"), {"metadata": {"name": "tls"}})
+    assert agent.perform("start", context("db", "n1", template=template)).rc is Ocf.OK
+    world.kube.delete(SECRET.path("tls", "default"), uid=secret["metadata"]["uid"], grace=0)
+
+    def told() -> str | None:
+        result = agent.perform("monitor", context("db", "n1", template=template, interval_ms=1000))
+        assert result.rc is Ocf.OK
+        return result.attributes.get("unstartable-db", "nothing yet")
+
+    assert told() == "nothing yet"
+    assert str(told()).startswith("Secret default/tls, needed for")
+    world.kube.post(SECRET.collection("default"), {"metadata": {"name": "tls"}})
+    assert told() is None
+
+
 def test_a_missing_claim_is_named(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
     result = agent.perform("start", context("db", "n1", template=WITH_DISK))
     assert result.waiting
@@ -907,17 +927,6 @@ def test_nor_what_writes_to_a_shared_claim_beside_its_disk(
     assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
     agent.perform("park", context("db", "n2", template=both))
     assert (find(world.kube, "db-n2", "default") is None) == bool(mounts)
-
-
-@pytest.mark.parametrize("first", ["db", "reader"])
-def test_a_reader_runs_beside_the_database(
-    world: ScriptedCluster, context: Context, agent: PodAgent, first: str
-) -> None:
-    world.add_volume("data")
-    read = {"name": WITH_DISK["volumes"][0]["name"], "persistentVolumeClaim": {"claimName": "data", "readOnly": True}}
-    templates = {"db": WITH_DISK, "reader": WITH_DISK | {"volumes": [read]}}
-    for name in sorted(templates, key=lambda name: name != first):
-        assert agent.perform("start", context(name, "n1", template=templates[name])).rc is Ocf.OK
 
 
 def test_a_parked_pod_for_which_kubernetes_asks_for_the_disk_too_early_is_made_anew(

@@ -36,16 +36,6 @@ def test_another_user_counts_on_this_node_and_elsewhere_ours_or_not(node: str) -
     assert beside(user("old-n1", node, labels=OURS)) == ["shop/old-n1"]
 
 
-def test_a_reader_of_ours_and_a_writer_get_along_on_one_node() -> None:
-    readers = [user("ours", "n1", labels=OURS), user("elsewhere", "n2", labels=OURS), user("foreign", "n1")]
-    data = [("shop", "data")]
-    found = rivals(readers, data, cluster="test", node="n1", own=[], attached=(), read=data)
-    assert [rival.pod for rival in found] == ["shop/elsewhere", "shop/foreign"], "a reader is started"
-    for pod in readers:
-        pod["spec"]["volumes"][0]["persistentVolumeClaim"]["readOnly"] = True
-    assert beside(*readers) == ["shop/elsewhere", "shop/foreign"]
-
-
 def test_what_uses_nothing_is_no_rival() -> None:
     ended = user("done", "n1", phase="Succeeded")
     assert beside(user("db-n1", "n1"), user("other", "n1", "logs"), user("unbound", ""), ended) == []

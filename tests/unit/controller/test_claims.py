@@ -7,7 +7,13 @@ import textwrap
 import pytest
 
 from hamgr.clusterfile.load import ClusterFile, load_yaml
-from hamgr.controller.disks.claims import doubled_parameters, loose_disks, refused_disks, refused_sharing
+from hamgr.controller.disks.claims import (
+    doubled_parameters,
+    loose_disks,
+    readers_beside_writers,
+    refused_disks,
+    refused_sharing,
+)
 from hamgr.executor.registry import Registry
 
 TEMPLATE = (
@@ -120,3 +126,10 @@ def test_a_disk_that_is_not_bound_to_its_pod_is_told_of(order: str, colocation: 
     text = f"cluster: shop\nnodes: [n1, n2]\nresources: [{DISK}, {POD}]\nconstraints: [{order}{colocation}]"
     file = load_yaml(text, "shop.yaml", Registry().specs())
     assert len(list(loose_disks(file.to_cib(), file.agents))) == (not (order and colocation))
+
+
+def test_a_reader_in_a_pod_of_its_own_is_told_of() -> None:
+    reader = f"- {{id: rd, agent: pod, params: {{template: {TEMPLATE % ', readOnly: true'}}}}}"
+    file = load(f"{reader}\n- {{id: db, agent: pod, params: {{image: i, claim: data}}}}")
+    (told,) = readers_beside_writers(file.to_cib(), file.agents)
+    assert told.startswith("rd reads claim default/data of db: unless that is ReadWriteMany")

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from hamgr.controller.fencing.unfenceable import unfenceable
-from hamgr.fencer.topology import FencingConfig, LevelConfig, TopologyEntry
-from hamgr.kube.objects import PVC, Obj
+from hamgr.fencer.topology import DeviceConfig, FencingConfig, LevelConfig, TopologyEntry
+from hamgr.kube.objects import PV, PVC, Kind, Obj
 
 TRUSTED = {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "h"}}
 CEPH = {"csi": {"driver": "rbd.csi.ceph.com", "volumeHandle": "h"}}
@@ -28,19 +28,23 @@ class Objects:
         self.pod = {
             "metadata": {"name": "db-n1", "namespace": "default", "labels": {"hamgr.io/resource": "db"}},
             "spec": {"nodeName": "n1", "containers": [{"volumeMounts": mounts}], "volumes": volumes},
-            "status": {"phase": "Running", "containerStatuses": [{"state": {"running": {"startedAt": "now"}}}]},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
         }
+        guarded = {"name": "va", "uid": "u", "finalizers": ["external-attacher/ebs-csi-aws-com"]}
+        self.attachment: Obj | None = {"metadata": guarded, "spec": {"nodeName": "n1"}, "status": {"attached": True}}
 
     def list(self, _kind: object, labels: object) -> list[Obj]:
         return [self.pod]
 
-    def get(self, kind: object, *_name: str) -> Obj:
-        return {"spec": {"volumeName": "pv"}} if kind is PVC else self.pv
+    def get(self, kind: Kind, *_name: str) -> Obj | None:
+        return {PVC: {"spec": {"volumeName": "pv"}}, PV: self.pv}.get(kind, self.attachment)
 
 
-def told(objects: Any, *levels: str) -> str:
-    config = FencingConfig(topology=(TopologyEntry("*", tuple(map(LevelConfig, levels or ["volume"]))),))
-    return "\n".join(each.text for each in unfenceable(objects, config, "test", {("default", "db")}))
+def told(objects: Any, *levels: str, held: tuple[tuple[str, str], ...] = (), switches: str = "n1") -> str:
+    configured = (LevelConfig(level, ("ipmi",) if level == "node" else ()) for level in levels or ["volume"])
+    devices = {"ipmi": DeviceConfig.from_params("ipmi", "fence_ipmilan", {}, "", (switches,))}
+    config = FencingConfig(topology=(TopologyEntry("*", tuple(configured)),), devices=devices)
+    return "\n".join(each.text for each in unfenceable(objects, config, "test", {("default", "db")}, held))
 
 
 @pytest.mark.parametrize(
@@ -75,3 +79,22 @@ def test_nor_where_another_level_proves_the_node_off_or_an_operator_alone_is_to(
     objects = Objects(CEPH, CLAIM)
     assert told(objects, "volume", "manual")
     assert [told(objects, *levels) for levels in (("volume", "node"), ("watchdog",), ("manual",))] == ["", "", ""]
+
+
+def test_a_device_for_other_nodes_is_no_such_level() -> None:
+    assert "fence device ipmi is configured for n2, not for n1" in told(Objects(TRUSTED, CLAIM), "node", switches="n2")
+    assert told(Objects(TRUSTED, CLAIM), "node", "volume", switches="n2") == ""
+
+
+def test_the_disk_of_another_resource_counts_wherever_that_runs() -> None:
+    assert told(Objects(CEPH)) == ""
+    assert "rbd.csi.ceph.com" in told(Objects(CEPH), held=(("default", "web"),))
+
+
+def test_a_trusted_driver_has_to_have_attached_the_disk_and_to_guard_that() -> None:
+    objects = Objects(TRUSTED, CLAIM)
+    assert objects.attachment is not None
+    objects.attachment["metadata"]["finalizers"] = []
+    assert "carries no finalizer of the CSI attacher" in told(objects)
+    objects.attachment = None
+    assert "has attachRequired: false" in told(objects)
