@@ -21,6 +21,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import (
     AILING,
     ALONE,
+    FIT,
     PROMOTED,
     READS,
     SAVED,
@@ -101,7 +102,7 @@ from hamgr_agents.sql import (
     writing,
 )
 
-_HEIR, _MASTER, _FIT, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 100, 10, 1, "-INFINITY"
+_HEIR, _MASTER, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
@@ -651,7 +652,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return _MASTER
         if state.broken and not by_order:  # the scheduler asks nobody with _NEVER, whatever was ordered
             return _NEVER
-        return _FIT if state.fit else _RELUCTANT
+        return FIT if state.fit else _RELUCTANT
 
     def _accepted_by(self, ctx: ActionContext) -> str:
         """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes
@@ -731,6 +732,13 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""
+        result = self._demote(ctx)
+        if result.rc is not Ocf.OK or result.heard:
+            return result
+        # The rest is left to its stop. As the master it could serve reads; now it would pass for a replica that can.
+        return replace(result, attributes={f"{READS}{ctx.instance}": "it is about to be stopped"})
+
+    def _demote(self, ctx: ActionContext) -> ActionResult:
         import pymysql
 
         if self._patience.hung(ctx):  # nobody is promoted before it is proved to run no more, as it still takes writes
@@ -896,7 +904,7 @@ def _seed(ctx: ActionContext, record: SetRecord) -> str:
 def _donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
     """Who may give a copy: replicas that have everything before the master, which has enough to do."""
     others = [peer for peer in ctx.peers if peer.number != ctx.number and peer.pod_ip and not peer.lost]
-    able = [peer for peer in others if peer.number == record.master or peer.score >= _FIT]
+    able = [peer for peer in others if peer.number == record.master or peer.score >= FIT]
     return sorted(able, key=lambda peer: peer.number == record.master)
 
 

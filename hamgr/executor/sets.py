@@ -18,6 +18,7 @@ from hamgr.cib.scores import parse
 __all__ = [
     "AILING",
     "ALONE",
+    "FIT",
     "PREFIXES",
     "PROMOTED",
     "READS",
@@ -66,6 +67,8 @@ UNTENDED = "untended-"
 AILING = "ailing-"
 """Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
 PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNSTARTABLE, UNTENDED, AILING)
+FIT = 100
+"""The promotion score from which a replica has all that was acknowledged, as far as it can tell by itself."""
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -14,7 +14,7 @@ from hamgr.cib.model import Cib, Location
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import tree, whole_of
-from hamgr.executor.sets import ALONE, PROMOTED, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import ALONE, FIT, PROMOTED, UNPROMOTED, Peer, is_in_step, promotion_score
 from hamgr.scheduler.transition import Transition
 
 
@@ -80,9 +80,14 @@ def to_a_replica(
             return False
         return any(history.awaits_stop(history.node_state(cib, peer.node), each) for each in companions(peer.instance))
 
+    def is_heir(peer: Peer) -> bool:
+        """By its score as well: that it cannot reach the master is what it has to say then."""
+        is_fit = peer.score >= FIT or is_in_step(peer.instance, peer.attributes)
+        return peer.role == UNPROMOTED and is_fit and not does(transition, "stop", [peer])
+
     for peers in sets:
         failed = list(filter(is_replaceable, peers))
-        heirs = [peer for peer in peers if peer.role == UNPROMOTED and _could_take_over(peer, transition)]
+        heirs = list(filter(is_heir, peers))
         if failed and heirs:
             told = _scored(cib, failed, -INFINITY)
             if does(other := schedule(told), "promote", heirs):

@@ -247,6 +247,21 @@ def test_an_instance_that_cannot_be_started_on_its_node_is_started_beside_anothe
     assert day.trace == ["stop db:1@n3", "stop disk:1@n3", "start disk:1@n2", "start db:1@n2"], "the master stays"
 
 
+def test_replicas_that_cannot_reach_a_failed_master_take_over_before_it_is_started_again() -> None:
+    """Cut off from the others its start hung, and nothing proved it gone: no writes for as long as that lasted."""
+
+    class CutOff(SetDay):
+        def told_by(self, name: str, node: str) -> dict[str, str | None]:
+            told = super().told_by(name, node)
+            return told | {f"state-{name}": "the master cannot be asked"} if told and self.sick else told
+
+    day = CutOff(file_with("three"))
+    day.rest()
+    day.sick.add(("db:0", "n2"))
+    day.hold("start db:0")
+    assert [name for name, _ in day.masters()] in (["db:1"], ["db:2"])
+
+
 KEPT_OFF_N1 = {
     "rule": ["location: {resource: a, rules: [{score: -INFINITY, rule: '#uname eq n1'}]}"],
     "finite score": ["location: {resource: a, node: n1, score: -5}"],

@@ -204,7 +204,8 @@ def test_a_master_without_a_pod_fails_once(monitored: tuple[ReplicatedMariaDbAge
     agent, ctx = monitored
     ctx = replace(ctx, instance="db")  # its pod has no number, and is not found
     assert agent.perform("demote", ctx).rc is Ocf.NOT_RUNNING
-    assert agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"})).rc is Ocf.OK
+    left = agent.perform("demote", replace(ctx, meta={"CRM_meta_notify_stop_resource": "db"}))
+    assert (left.rc, left.attributes) == (Ocf.OK, {"reads-db": "it is about to be stopped"})
 
 
 def test_nothing_is_written_to_a_replica(
