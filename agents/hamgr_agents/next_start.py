@@ -4,6 +4,7 @@ nothing tells of one that was deleted before the next failover."""
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -12,26 +13,25 @@ from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.objects import Obj, namespace_of, uid_of
 from hamgr_agents.observation import ask_for
-from hamgr_agents.pod_template import references
+from hamgr_agents.pod_template import TemplateError, references
 
 _EVERY_S = 120.0  # they are not watched: that would take the right to list all Secrets
 _AGAIN_S = 10.0  # while one is missing
 
 
 def missing_reference(ctx: ActionContext, pod: Obj) -> str:
-    """The Secret or ConfigMap that a pod needs and that does not exist; empty: none. Raises KubeError."""
+    """The Secret or ConfigMap that a pod needs and lacks, or the key of one; empty: none. Raises KubeError."""
     for needed in references(pod):
-        with suppress(Forbidden):  # not ours to see: the kubelet will tell
-            if ask_for(ctx, needed.kind, needed.name, namespace_of(pod)) is None:
-                told = f"{needed.kind.name} {namespace_of(pod)}/{needed.name}"
-                return f"{told}, needed for {needed.used_for}, does not exist"
+        told = f"{needed.kind.name} {namespace_of(pod)}/{needed.name}"
+        try:
+            found = ask_for(ctx, needed.kind, needed.name, namespace_of(pod))
+        except Forbidden:  # not ours to see: the kubelet will tell
+            continue
+        if found is None:
+            return f"{told}, needed for {needed.used_for}, does not exist"
+        if absent := needed.keys.difference(found.get("data") or (), found.get("binaryData") or ()):
+            return f"{told} has no key {min(absent)}"
     return ""
-
-
-def _without_token(pod: Obj) -> Obj:
-    """The volume that Kubernetes adds for the service account is its own to keep whole."""
-    volumes = [each for each in pod["spec"].get("volumes") or [] if not each["name"].startswith("kube-api-access-")]
-    return pod | {"spec": pod["spec"] | {"volumes": volumes}}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,8 +48,11 @@ class NextStart:
         self._lock = threading.Lock()
         self._looked: dict[tuple[str, str], _Looked] = {}
 
-    def attributes(self, ctx: ActionContext, pod: Obj) -> dict[str, str | None]:
-        """For a recurring monitor of a pod that is ready. The first one asks nobody: a failover may be under way."""
+    def attributes(self, ctx: ActionContext, pod: Obj, wanted: Callable[[], Obj]) -> dict[str, str | None]:
+        """For a recurring monitor of a pod that is ready; the first one asks nobody, as a failover may be under way.
+
+        wanted: the pod of the next start, whose template may be another one by now.
+        """
         key, uid, now = (ctx.name, ctx.node), uid_of(pod), ctx.clock()
         with self._lock:
             known = self._looked.get(key)
@@ -58,8 +61,8 @@ class NextStart:
                 return {}
         if now >= known.due_at:
             missing = known.missing
-            with suppress(KubeError):
-                missing = missing_reference(ctx, _without_token(pod))
+            with suppress(KubeError, TemplateError):
+                missing = missing_reference(ctx, wanted())
             known = _Looked(uid, now + (_AGAIN_S if missing else _EVERY_S), missing)
             with self._lock:
                 self._looked[key] = known

@@ -6,7 +6,7 @@ from __future__ import annotations
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
-from hamgr.kube.parked import is_known_to_controller
+from hamgr.kube.parked import is_known_to_controller, why_it_cannot_wait
 from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
 from hamgr.kube.volumes import (
     Attachment,
@@ -20,7 +20,6 @@ from hamgr.kube.volumes import (
     is_for_one_node,
     note_let_go,
     note_not_attached,
-    written_sources,
 )
 from hamgr_agents.observation import access, ask_for, dead_mount, look_up, volume_behind
 
@@ -30,13 +29,9 @@ _OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does no
 def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     """Why this pod is not parked on this node; empty: it may be."""
     namespace = ctx.text("namespace")
-    if others := written_sources(wanted):
-        return f"it also writes to volume {others[0]}, which no detach of a disk takes from an earlier pod"
     modes = {claim: access_modes(look_up(ctx, PVC, claim, namespace)) for claim in claims_of(wanted)}
-    for claim in (claim for claim in modes if "ReadWriteOncePod" in modes[claim]):
-        return f"claim {claim} is ReadWriteOncePod, which allows one pod at a time"
-    if not any("ReadWriteOnce" in each for each in modes.values()):
-        return "it has no ReadWriteOnce claim to wait for, so it would start at once"
+    if why := why_it_cannot_wait(wanted, modes):
+        return why
     claims = (claim for claim in modes if is_for_one_node(wanted, claim, modes[claim]))
     return next(filter(None, (_why_it_would_come(ctx, namespace, claim) for claim in claims)), "")
 

@@ -585,7 +585,7 @@ class PodAgent(Agent):
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
         result = self._patience.judge(ctx, pod, judged, answer)
         if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
-            attributes |= self._next_start.attributes(ctx, pod)
+            attributes |= self._next_start.attributes(ctx, pod, lambda: self.wanted(ctx))
         if result.rc not in RUNS or (is_up and not answer.trouble):
             attributes[f"{AILING}{ctx.name}"] = None
         return replace(result, attributes={**attributes, **result.attributes})

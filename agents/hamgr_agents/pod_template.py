@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any
 
@@ -24,6 +24,7 @@ from hamgr.kube.objects import (
     Kind,
     Obj,
     fingerprint,
+    listed_in,
     name_of,
     pod_name,
 )
@@ -58,11 +59,12 @@ class TemplateError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """An object that a pod cannot start without."""
+    """An object that a pod cannot start without. keys: which it has to have."""
 
     kind: Kind
     name: str
     used_for: str
+    keys: frozenset[str] = frozenset()
 
 
 class TemplateNotThere(TemplateError):
@@ -260,10 +262,10 @@ def _tolerations(spec: Mapping[str, Any]) -> list[Obj]:
 
 def references(pod: Mapping[str, Any]) -> list[Reference]:
     """The Secrets and ConfigMaps without which the kubelet cannot start the pod, each once, optional ones left out."""
-    found = dict.fromkeys((*_of_containers(pod["spec"]), *_of_volumes(pod["spec"])))
     unique: dict[tuple[str, str], Reference] = {}
-    for reference in found:
-        unique.setdefault((reference.kind.name, reference.name), reference)
+    for reference in (*_of_containers(pod["spec"]), *_of_volumes(pod["spec"])):
+        first = unique.get(named := (reference.kind.name, reference.name), reference)
+        unique[named] = replace(first, keys=first.keys | reference.keys)
     return list(unique.values())
 
 
@@ -292,7 +294,8 @@ def _of_volumes(spec: Mapping[str, Any]) -> Iterator[Reference]:
 
 def _named(source: Any, kind: Kind, key: str, used_for: str) -> Iterator[Reference]:
     if isinstance(source, dict) and source.get(key) and not source.get("optional"):
-        yield Reference(kind, str(source[key]), used_for)
+        keys = (each.get("key") for each in (source, *listed_in(source, "items")))
+        yield Reference(kind, str(source[key]), used_for, frozenset(map(str, filter(None, keys))))
 
 
 def secret_behind(pod: Mapping[str, Any], variables: tuple[str, ...]) -> tuple[str, str] | None:

@@ -7,10 +7,11 @@ gone from the API: then no controller can attach the disk for them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Any
 
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -33,7 +34,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import find, grace_of, has_run, is_removed_by_force, node_of
-from hamgr.kube.volumes import Attachment, attached_pv, claims_of
+from hamgr.kube.volumes import Attachment, attached_pv, claims_of, written_sources
 
 PATIENCE_S = 0.2
 """For how long a kubelet may take to let a pod go of which it has started nothing; then it goes by force. One that
@@ -46,6 +47,17 @@ Disks = Collection[tuple[str, str]]
 
 Owner = tuple[str, str] | None
 """(namespace, resource): its labels alone anybody can give a pod, in a namespace of his own."""
+
+
+def why_it_cannot_wait(pod: Mapping[str, Any], modes: Mapping[str, Collection[str]]) -> str:
+    """Why no such pod is parked on any node, by its volumes alone; empty: one may be. modes: of each of its claims."""
+    if others := written_sources(pod):
+        return f"it also writes to volume {others[0]}, which no detach of a disk takes from an earlier pod"
+    if alone := [claim for claim in modes if "ReadWriteOncePod" in modes[claim]]:
+        return f"claim {alone[0]} is ReadWriteOncePod, which allows one pod at a time"
+    if not any("ReadWriteOnce" in each for each in modes.values()):
+        return "it has no ReadWriteOnce claim to wait for, so it would start at once"
+    return ""
 
 
 def _waits(pod: Obj) -> bool:

@@ -64,6 +64,7 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
+from hamgr.kube.parked import why_it_cannot_wait
 from hamgr.kube.pods import PodState, has_ended, has_run, is_parked, judge_pod, node_of
 from hamgr.kube.volumes import (
     UnusableVolume,
@@ -74,7 +75,6 @@ from hamgr.kube.volumes import (
     in_use,
     is_for_one_node,
     volume_of,
-    written_sources,
 )
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
@@ -478,8 +478,8 @@ class Parking:
     def _is_safe(self, pod: Mapping[str, Any], cache: Cache) -> bool:
         """Whether nothing but a proof lets a second pod like this one write to what it writes to."""
         drivers = self._fences.config.drivers
-        modes = ((claim, access_modes(cache.get(PVC, claim, namespace_of(pod)))) for claim in claims_of(pod))
-        return not written_sources(pod) and all(
+        modes = [(claim, access_modes(cache.get(PVC, claim, namespace_of(pod)))) for claim in claims_of(pod)]
+        return not why_it_cannot_wait(pod, dict(modes)) and all(
             volume is not None
             and volume.driver in drivers
             and not (volume.multi_attach and is_for_one_node(pod, *claim))

@@ -112,7 +112,9 @@ def _unfit(fence: PlannedFence) -> Reason | None:
 
 
 def _planned(fence: PlannedFence) -> str:
-    return f"switch node {fence.target.node} off by {', '.join(fence.level.devices)} and read its state back"
+    return (
+        f"switch node {fence.target.node} off by {', '.join(fence.level.devices) or 'a device'} and read its state back"
+    )
 
 
 LEVEL = LevelSpec(

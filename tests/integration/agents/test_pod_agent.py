@@ -13,6 +13,7 @@ import pytest
 from fixtures.scripted_cluster import DRIVER, ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.monitoring import Answer
+from hamgr_agents.next_start import NextStart
 from hamgr_agents.observation import access
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.rivals import Rival
@@ -153,7 +154,11 @@ def test_a_missing_secret_is_named_and_nothing_is_created(
     assert agent.perform("may-start", context("db", "n1", template=template)).waiting
     assert "Secret default/db-root, needed for environment variable PASSWORD of container main" in result.reason
     assert gone(world.kube, "db-n1")
-    world.kube.post(SECRET.collection("default"), {"metadata": {"name": "db-root"}, "data": {"password": "eA=="}})
+    world.kube.post(SECRET.collection("default"), {"metadata": {"name": "db-root"}, "data": {"other": "eA=="}})
+    result = agent.perform("start", context("db", "n1", template=template))
+    assert result.waiting
+    assert "Secret default/db-root has no key password" in result.reason
+    world.kube.patch_merge(SECRET.path("db-root", "default"), {"data": {"password": "eA=="}})
     assert agent.perform("may-start", context("db", "n1", template=template)).rc is Ocf.OK
     assert agent.perform("start", context("db", "n1", template=template)).rc is Ocf.OK
 
@@ -176,6 +181,9 @@ def test_a_secret_that_is_deleted_while_it_runs_is_told_of_until_it_is_back(
     assert str(told()).startswith("Secret default/tls, needed for")
     world.kube.post(SECRET.collection("default"), {"metadata": {"name": "tls"}})
     assert told() is None
+    template["containers"] = [{"name": "main", "image": "i", "envFrom": [{"secretRef": {"name": "next"}}]}]
+    monkeypatch.setattr(agent, "_next_start", NextStart())
+    assert [told(), str(told())[:19]] == ["nothing yet", "Secret default/next"], "it goes by the template"
 
 
 def test_a_missing_claim_is_named(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:

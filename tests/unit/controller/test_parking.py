@@ -47,7 +47,7 @@ class Pods:
 
     driver = "disk.sandbox.hamgr.io"
     refused = False  # an attachment to n2
-    modes: tuple[str, ...] = ("ReadWriteOnce",)  # of the PersistentVolumes
+    modes: tuple[str, ...] = ("ReadWriteOnce",)  # of the PersistentVolumes; their claims have the first
 
     def __init__(self, **nodes: bool) -> None:
         """nodes: where pods of `db` are; True: parked, False: the active one."""
@@ -75,7 +75,7 @@ class Pods:
             }
         drivers = {"data": self.driver, **self.more_disks}
         if kind is PVC and name in drivers:
-            return {"spec": {"volumeName": f"pv-{name}", "accessModes": ["ReadWriteOnce"]}}
+            return {"spec": {"volumeName": f"pv-{name}", "accessModes": self.modes[:1]}}
         claim = name.removeprefix("pv-")
         if kind is PV and claim in drivers:
             csi = {"driver": drivers[claim], "volumeHandle": f"disk-{claim}"}
@@ -164,6 +164,12 @@ def test_a_standby_goes_once_its_persistent_volume_allows_several_nodes() -> Non
     pods = Pods(n1=False, n2=True)
     pods.modes += ("ReadWriteMany",)
     assert orders(at_rest("n3"), pods) == [("unpark", "n2")]
+
+
+def test_none_is_missed_of_a_pod_that_cannot_wait() -> None:
+    pods = Pods(n1=False)
+    pods.modes = ("ReadWriteOncePod",)
+    assert orders(at_rest("n3"), pods) == []
 
 
 def test_no_pod_waits_for_a_disk_whose_detach_is_no_proof() -> None:
