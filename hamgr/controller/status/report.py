@@ -18,6 +18,7 @@ from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.targets import claims
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
+from hamgr.controller.memo import Memo
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import CLOSED, SHARED, WAITS
@@ -33,6 +34,7 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
 from hamgr.kube import nodes as kube_nodes
 from hamgr.kube.cache import Cache
+from hamgr.kube.objects import POD, PV, PVC, VOLUME_ATTACHMENT
 from hamgr.scheduler.unpack.status import read_options
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
@@ -106,6 +108,7 @@ class Reporter:
         self._outlook = outlook
         self._making: _Making | None = None
         self._patience = Patience()
+        self._unfenceable_nodes = Memo[tuple[Finding, ...]]()
         self._published: StatusDoc | None = None
         self._at = self._published_at = float("-inf")
         self._costs_s: list[float] = []  # of CPU, for each step of the last document
@@ -433,12 +436,17 @@ class Reporter:
         members = self._observations.members
         return sorted(members if self._cluster.configuration is None else set(members) & set(self._cluster.nodes))
 
-    def _unfenceable(self) -> Iterator[Finding]:
-        if self._cache is None or (file := self._cluster.file) is None:
-            return
-        cib, homes = self._cluster.cib(), self._cluster_state.homes
-        if read_options(cib, int(self._now())).fencing:
-            yield from unfenceable(self._cache, self._fences.config, file.cluster, homes, claims(cib, file.agents))
+    def _unfenceable(self) -> Iterable[Finding]:
+        cache, file = self._cache, self._cluster.file
+        if cache is None or file is None:
+            return ()
+        cib, homes, config = self._cluster.cib(), self._cluster_state.homes, self._fences.config
+        if not read_options(cib, int(self._now())).fencing:
+            return ()
+        return self._unfenceable_nodes.of(
+            (cache.changes(POD, PVC, PV, VOLUME_ATTACHMENT), cib, homes, config),
+            lambda: tuple(unfenceable(cache, config, file.cluster, homes, claims(cib, file.agents))),
+        )
 
     def _nodes_that_do_not_fence_themselves(self) -> Iterator[Finding]:
         """Members for which level `watchdog` is configured and would be refused."""
