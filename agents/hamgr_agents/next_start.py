@@ -7,24 +7,29 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.errors import Forbidden, KubeError
-from hamgr.kube.objects import Obj, namespace_of, uid_of
-from hamgr_agents.observation import ask_for
+from hamgr.kube.objects import Kind, Obj, namespace_of, uid_of
+from hamgr_agents.observation import access, ask_for
 from hamgr_agents.pod_template import TemplateError, references
 
 _EVERY_S = 120.0  # they are not watched: that would take the right to list all Secrets
 _AGAIN_S = 10.0  # while one is missing
+_SPARE_S = 2.0
 
 
-def missing_reference(ctx: ActionContext, pod: Obj) -> str:
-    """The Secret or ConfigMap that a pod needs and lacks, or the key of one; empty: none. Raises KubeError."""
+def missing_reference(pod: Obj, read: Callable[[Kind, str, str], Obj | None]) -> str:
+    """The Secret or ConfigMap that a pod needs and lacks, or the key of one; empty: none. Raises KubeError.
+
+    read: an object by kind, name and namespace; None: there is none.
+    """
     for needed in references(pod):
         told = f"{needed.kind.name} {namespace_of(pod)}/{needed.name}"
         try:
-            found = ask_for(ctx, needed.kind, needed.name, namespace_of(pod))
+            found = read(needed.kind, needed.name, namespace_of(pod))
         except Forbidden:  # not ours to see: the kubelet will tell
             continue
         if found is None:
@@ -59,10 +64,11 @@ class NextStart:
             if known is None or known.uid != uid:
                 self._looked[key] = _Looked(uid, now + _AGAIN_S)
                 return {}
-        if now >= known.due_at:
+        # The template's workload is read with the usual time-out: a hung API server must not fail the monitor.
+        if now >= known.due_at and ctx.left_s() > access(ctx).kube.config.read_timeout_s + _SPARE_S:
             missing = known.missing
             with suppress(KubeError, TemplateError):
-                missing = missing_reference(ctx, wanted())
+                missing = missing_reference(wanted(), partial(ask_for, ctx))
             known = _Looked(uid, now + (_AGAIN_S if missing else _EVERY_S), missing)
             with self._lock:
                 self._looked[key] = known

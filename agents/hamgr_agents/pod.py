@@ -32,6 +32,7 @@ from hamgr.kube.objects import (
     PV,
     PVC,
     VOLUME_ATTACHMENT,
+    Kind,
     Obj,
     annotations_of,
     instance_of,
@@ -529,11 +530,18 @@ class PodAgent(Agent):
     def _missing(self, ctx: ActionContext, pod: Obj) -> str:
         """The claim, Secret or ConfigMap that the pod needs and that does not exist; empty: all are there."""
         namespace = ctx.text("namespace")
+
+        def read(kind: Kind, name: str, namespace: str) -> Obj | None:
+            """With more patience than a monitor has."""
+            with contextlib.suppress(NotFound):
+                return access(ctx).kube.get(kind.path(name, namespace))
+            return None
+
         for claim in claims_of(pod):
             with contextlib.suppress(Forbidden):
-                if ask_for(ctx, PVC, claim, namespace) is None:
+                if read(PVC, claim, namespace) is None:
                     return f"{PVC.name} {namespace}/{claim}, needed for a volume, does not exist"
-        return missing_reference(ctx, pod)
+        return missing_reference(pod, read)
 
     def _unbound(self, ctx: ActionContext, pod: Obj) -> str:
         """The claim of the pod that has no volume yet; empty: all have one.

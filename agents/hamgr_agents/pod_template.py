@@ -200,8 +200,8 @@ def _checked(template: Obj, what: str) -> Obj:
 
 def _select_for_ephemeral_volumes(spec: Obj, node: str) -> None:
     """Most classes make a volume once Kubernetes' scheduler has named its node, and that sees no pod of ours."""
-    for volume in spec.get("volumes") or []:
-        if claim := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
+    for source in (volume.get("ephemeral") for volume in listed_in(spec, "volumes")):
+        if isinstance(source, dict) and isinstance(claim := source.get("volumeClaimTemplate"), dict):
             metadata = claim.get("metadata") or {}
             claim["metadata"] = metadata | {"annotations": (metadata.get("annotations") or {}) | {SELECTED_NODE: node}}
 

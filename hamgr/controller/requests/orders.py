@@ -173,10 +173,10 @@ class Orders:
         """Off: is-managed is false whatever the cluster file says. On: as the file says."""
         name, value = order.resource, None if order.on else "false"
         self.take(order.kind, by, self._cluster_state.overrides.resource_meta(name, "is-managed", value))
+        if not order.on:
+            return api.Overridden()
         cib = self._cib()
-        still = {each for each, _ in unmanaged(cib, int(self._now()))}.intersection(
-            parts(cib, name) if order.on else ()
-        )
+        still = {each for each, _ in unmanaged(cib, int(self._now()))} & set(parts(cib, name))
         but = f"`hamgr unmanage {name}` is not in force, but hamgr still leaves {', '.join(sorted(still))} alone"
         return api.Overridden(f"{but}: `hamgr status` says why" if still else "")
 
