@@ -60,6 +60,9 @@ class Pods:
         self.ready_since: dict[str, str] = {}  # node: lastTransitionTime of its condition Ready
         self.joined = "1960-01-01T00:00:00Z"  # when these nodes were made
 
+    def changes(self, *_kinds: object) -> object:
+        return object()  # tests change it in place: each look is news
+
     def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
         del namespace
         if kind is NODE and name in self.ready_since:
