@@ -17,7 +17,7 @@ from typing import Any, ClassVar
 from hamgr.cib.instances import number_of
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
-from hamgr.executor.ocf import Ocf
+from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.executor.sets import (
     AILING,
     ALONE,
@@ -37,7 +37,7 @@ from hamgr.executor.sets import (
     Peer,
     promotion_score,
 )
-from hamgr.kube.errors import Forbidden, KubeError, NotFound, Unavailable
+from hamgr.kube.errors import Barred, Forbidden, KubeError, NotFound, Unavailable
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     LABEL_INSTANCE,
@@ -50,10 +50,11 @@ from hamgr.kube.objects import (
     name_of,
     uid_of,
 )
-from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
+from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod, node_of
 from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, SQL_PARAMETERS, MariaDbAgent, port_of
-from hamgr_agents.observation import Due, access, volume_behind, waiting
+from hamgr_agents.monitoring import ailing
+from hamgr_agents.observation import Due, access, is_blind, volume_behind, waiting
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere, secret_behind
 from hamgr_agents.replication import drift
@@ -72,6 +73,7 @@ from hamgr_agents.replication.instance_pod import (
     Server,
     certificates_of,
     data_claim,
+    reports_as,
     with_instance,
 )
 from hamgr_agents.replication.ledger import Entry, entry_for
@@ -422,10 +424,16 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
     # -- its part ------------------------------------------------------------------------------------------------
 
     def monitor(self, ctx: ActionContext) -> ActionResult:
-        """OK, or RUNNING_PROMOTED; each turn also has the instance follow, or its replicas be waited for."""
-        if _role(ctx) != PROMOTED and (copied := self._copied(ctx)) is not None:
-            return copied
-        result = super().monitor(ctx)
+        """OK, or RUNNING_PROMOTED; each turn also has the instance follow, or its replicas be waited for. That takes
+        no API server, and without it writes may wait."""
+        try:
+            if _role(ctx) != PROMOTED and (copied := self._copied(ctx)) is not None:
+                return copied
+            result = super().monitor(ctx)
+        except Unavailable as error:
+            if isinstance(error, Barred) or (answered := self._by_its_answer(ctx)) is None:
+                raise
+            result = answered
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
             if _role(ctx) == PROMOTED:
                 return replace(result, rc=result.rc.promoted)
@@ -440,6 +448,18 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return tended
         rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
         return replace(tended, rc=rc, reason=result.reason)
+
+    def _by_its_answer(self, ctx: ActionContext) -> ActionResult | None:
+        """A recurring monitor's result by the pod as it was seen last, if its server runs; None: nothing can be said.
+        A failure is not found so: what was done about it would stop halfway."""
+        here = (pod for pod in self._running(ctx, ctx.number or 0) if node_of(pod) == ctx.node)
+        if not ctx.interval_ms or (pod := next(here, None)) is None:
+            return None
+        answer = self.ask(ctx, pod)
+        if not answer.heard or answer.trouble or answer.broken:
+            return None
+        result = self._patience.judge(ctx, pod, Judgment(PodState.READY), answer)
+        return replace(result, attributes=ailing(ctx, None)) if result.rc in RUNS else None
 
     def is_master(self, ctx: ActionContext) -> bool:
         try:
@@ -849,16 +869,21 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
         secret = certificates_of(pod)
         ca = authorities(self.secret_value(ctx, secret, "ca.crt")) if secret else ""
-        return replace(super().login(ctx, pod), ca=ca)
+        return replace(super().login(ctx, pod), ca=ca, reports_as=reports_as(pod) if is_blind(ctx) else None)
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
-        """As it was in the last seconds: a set asks each second."""
+        """As it was in the last seconds, since a set asks each second; or before the API server went away."""
         where, now = (ctx.text("namespace"), secret, key), ctx.clock()
         with self._guard:
             known = self._passwords.get(where)
-        if known is not None and known.until > now:
+        if known is not None and (known.until > now or is_blind(ctx)):
             return known.value
-        value = super().secret_value(ctx, secret, key)
+        try:
+            value = super().secret_value(ctx, secret, key)
+        except Unavailable:
+            if known is None:
+                raise
+            value = known.value
         with self._guard:
             self._passwords[where] = _Known(value, now + _SECRET_S)
         return value

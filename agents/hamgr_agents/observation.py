@@ -47,16 +47,18 @@ def access(ctx: ActionContext) -> Access:
     return Access(ctx.kube, ctx.cache)
 
 
+def is_blind(ctx: ActionContext, kind: Kind = POD) -> bool:
+    """Whether what the cache has of a kind may be more than three seconds old."""
+    return access(ctx).cache.staleness_s(kind) > _FRESH_S
+
+
 def look_up(ctx: ActionContext, kind: Kind, name: str, namespace: str = "") -> Obj | None:
     """One object of a watched kind, at most three seconds old. Good for judging, not for proving. Raises KubeError.
 
     It may be older than what an action before this one has read from the API server: what would be a failure is to be
     looked at with `ask_for` before it is told.
     """
-    via = access(ctx)
-    if via.cache.staleness_s(kind) <= _FRESH_S:
-        return via.cache.get(kind, name, namespace)
-    return ask_for(ctx, kind, name, namespace)
+    return ask_for(ctx, kind, name, namespace) if is_blind(ctx, kind) else access(ctx).cache.get(kind, name, namespace)
 
 
 def ask_for(ctx: ActionContext, kind: Kind, name: str, namespace: str = "") -> Obj | None:
@@ -76,8 +78,7 @@ def find_rival(
     watch cannot write then, so the node's own are enough to ask for: a namespace may have thousands.
     """
     via = access(ctx)
-    is_fresh = via.cache.staleness_s(POD) <= _FRESH_S
-    if only_here and is_fresh and not judge([pod for space in namespaces for pod in via.cache.list(POD, space)]):
+    if only_here and not is_blind(ctx) and not judge([p for space in namespaces for p in via.cache.list(POD, space)]):
         return judge([pod for space in namespaces for pod in on_node(via.kube, ctx.node, space)])
     return judge([pod for space in namespaces for pod in via.kube.list(POD.collection(space)).items])
 

@@ -36,6 +36,7 @@ class Login:
     """Where a server listens, and by which account it is asked. ``bound_s``: the longest wait for one answer.
 
     ca: the authority that has signed the server's certificate, as PEM; empty: whoever answers is believed.
+    reports_as: its `report_user` and `report_host`, where the address may have become another server's.
     """
 
     host: str
@@ -44,6 +45,7 @@ class Login:
     password: str = field(repr=False, default="")
     bound_s: float = 3.0
     ca: str = field(repr=False, default="")
+    reports_as: tuple[str, str] | None = None
 
 
 def is_silence(error: Exception) -> bool:
@@ -158,6 +160,12 @@ class Session:
         self.login = login
         self._admit = admit
         self._connection: Any = _connect(login)
+        try:
+            if login.reports_as and self.rows("SELECT @@report_user, @@report_host") != [login.reports_as]:
+                raise ConnectionError(f"another server has the address {login.host} now")
+        except BaseException:
+            self.close()
+            raise
 
     def __enter__(self) -> Session:
         return self

@@ -5,13 +5,21 @@ What a client was told is compared with what is there, and the instances with ea
 
 from __future__ import annotations
 
+import signal
+from contextlib import suppress
+
+import pymysql
 import pytest
 from fixtures.long import long_but
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running
+from hamgr_sandbox.demo.cluster import NAMESPACE
 from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.examples import REPLICATED
+from hamgr_sandbox.node.containers import kill_container
+
+from hamgr.kube.objects import name_of, uid_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(400)]
 ACTS = [act.name for act in REPLICATED_ACTS]
@@ -65,3 +73,42 @@ def test_a_replica_that_was_away_comes_back_by_itself(stage):
         stage.sandbox.heal(host)
     stage.wait_until_alike()
     assert stage.record()["alone"] == ""
+
+
+def test_a_set_is_looked_after_while_the_api_server_is_away(stage):
+    """Or its restarted master would stay read-only, and then wait for the replica that hangs."""
+    stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+    master, replica = stage.instance(master=True), stage.instance(master=False)
+
+    def send(pod: dict, number: int) -> None:
+        kubelet = stage.sandbox.layout.node(pod["spec"]["nodeName"]) / "kubelet"
+        assert kill_container(kubelet, NAMESPACE, name_of(pod), pod["spec"]["containers"][0]["name"], number)
+
+    def is_away() -> bool:
+        return any(found.code == "api-silent" for found in stage.status().findings)
+
+    def takes_writes() -> bool:
+        with suppress(pymysql.MySQLError, OSError):
+            return stage.ask_pod(master, "SELECT @@read_only") == [(0,)]
+        return False
+
+    stage.sandbox.kill_program("apiserver")
+    try:
+        stage.wait(is_away, 30, "the outage")
+        send(master, signal.SIGKILL)
+        stage.wait(lambda: not takes_writes(), 30, "the master to end")
+        stage.wait(takes_writes, 30, "the master to take writes again")
+        stage.ask_pod(master, f"INSERT INTO {Writer.TABLE} (number, server) VALUES (-3, 'restarted')")
+        stage.wait(lambda: not stage.record()["alone"], 30, "the replica to acknowledge")
+        send(replica, signal.SIGSTOP)
+        try:
+            stage.wait(lambda: stage.record()["alone"], 30, "the master to go on alone")
+            stage.ask_pod(master, f"INSERT INTO {Writer.TABLE} (number, server) VALUES (-4, 'alone')")
+        finally:
+            send(replica, signal.SIGCONT)
+        stage.wait(lambda: not stage.record()["alone"], 30, "the replica to acknowledge again")
+    finally:
+        stage.sandbox.start("apiserver")
+    stage.wait(lambda: not is_away(), PATIENCE_S, "the API server")
+    stage.wait_until_alike()
+    assert uid_of(stage.instance(master=True)) == uid_of(master)

@@ -35,6 +35,7 @@ _TLS_VOLUME = "hamgr-tls"
 _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
 _USUAL_DATA = PurePosixPath("/var/lib/mysql")
 _BEFORE_OPTIONS = ("--", "mariadbd", "mysqld")
+_REPORT_USER, _REPORT_HOST = "--report-user=", "--report-host="
 _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
 
 
@@ -86,6 +87,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     data, _ = _data(spec, main)
     _refuse_init_file(main)
     arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
+    arguments += (f"{_REPORT_USER}{server.replica.user}",)
     if server.tls:
         _mount_certificates(spec, main, server.tls)
         arguments += certificate_arguments(CERTIFICATES)
@@ -150,6 +152,16 @@ def certificates_of(pod: Mapping[str, Any]) -> str:
     """The Secret with the certificates of an instance's pod; empty: it has none."""
     volumes = pod["spec"].get("volumes") or []
     return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == _TLS_VOLUME), "")
+
+
+def reports_as(pod: Mapping[str, Any]) -> tuple[str, str]:
+    """The `report_user` and `report_host` of the server in an instance's pod: its set, and which instance it is."""
+    words = [word for container in pod["spec"]["containers"] for word in _words(container)]
+
+    def last(option: str) -> str:
+        return next((word.removeprefix(option) for word in reversed(words) if word.startswith(option)), "")
+
+    return last(_REPORT_USER), last(_REPORT_HOST)
 
 
 def certificate_arguments(folder: str) -> tuple[str, ...]:

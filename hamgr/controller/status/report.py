@@ -265,11 +265,9 @@ class Reporter:
         """That nobody could fail over now: what runs serves on, but its leader does not see Kubernetes."""
         doubt = self._fences.doubt()
         if doubt is not None and doubt.code == "api-stale":
-            has_sets = self._cluster.configuration is not None and any(self._cluster.configured.unique.values())
-            of_sets = ", and writes to a set that loses an instance may wait" if has_sets else ""
             text = (
                 f"the Kubernetes API server does not answer {self._leadership.node}, which leads: nothing is started, "
-                f"moved or fenced meanwhile{of_sets} (`kubectl get --raw /readyz`)"
+                "moved or fenced meanwhile (`kubectl get --raw /readyz`)"
             )
             yield Lasting(Finding("api-silent", text), _BLINK_S)
 

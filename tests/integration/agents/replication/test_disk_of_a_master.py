@@ -6,8 +6,10 @@ import base64
 import os
 import shutil
 import signal
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -21,11 +23,13 @@ from fixtures.waiting import wait_until
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.replication import tending
+from hamgr_agents.replication.settings import report_host
 from hamgr_sandbox.disks import DiskStore
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.kube.errors import Unavailable
 from hamgr.kube.objects import POD, SECRET
 
 pytestmark = [*needs_mariadb, pytest.mark.skipif(os.geteuid() != 0, reason="loop devices need root")]
@@ -197,6 +201,38 @@ def test_a_master_at_which_hamgr_cannot_log_in_is_told_of_and_nothing_fails(
     recovered = {"CRM_meta_notify_stop_resource": "db", "CRM_meta_notify_promote_resource": "db:1"}
     assert agent.perform("demote", replace(ctx, meta=recovered)).rc is Ocf.OK, "or a failed one would stay for ever"
     assert agent.perform("monitor", replace(ctx, interval_ms=0, peers=())).rc is Ocf.RUNNING_PROMOTED, "a refresh"
+
+
+@pytest.mark.parametrize("of_set", ["ours", "another"])
+def test_without_the_api_server_a_restarted_master_is_opened_if_it_is_the_same_server(
+    made: ReplicatedSet,
+    world: ScriptedCluster,
+    monitored: tuple[ReplicatedMariaDbAgent, ActionContext],
+    monkeypatch: pytest.MonkeyPatch,
+    of_set: str,
+) -> None:
+    """While hamgr sees no pods, the address may go to the server of another set with the same passwords."""
+    agent, ctx = monitored
+    ctx, master = replace(ctx, instance="db"), made.databases[0]
+    pod = world.kube.get(POD.path("db-n1", "default"))
+    pod["spec"]["containers"][0]["args"] = ["--report-user=ours", f"--report-host={report_host(0)}"]
+    monkeypatch.setattr(agent, "_running", lambda _ctx, _number: iter([pod]))  # the pod has no number
+    monkeypatch.setattr(agent, "_disk", lambda _ctx, _number: "")  # nor a claim
+    assert agent.perform("monitor", ctx).rc is Ocf.RUNNING_PROMOTED
+
+    def refused(*_: object, **__: object) -> None:
+        raise Unavailable(0, "Unreachable", "the API server refuses the connection")
+
+    monkeypatch.setattr(ctx.kube, "get", refused)
+    monkeypatch.setattr(ctx.cache, "staleness_s", lambda _kind=None: 60.0)
+    ctx = replace(ctx, clock=lambda: time.monotonic() + 60)
+    master.kill()
+    with pytest.raises(Unavailable):  # no failure
+        agent.perform("monitor", ctx)
+    master.start(f"--report-user={of_set}")
+    with suppress(Unavailable):
+        assert agent.perform("monitor", ctx).rc is Ocf.RUNNING_PROMOTED
+    assert made.look(0).read_only is (of_set != "ours")
 
 
 def test_a_master_without_a_pod_fails_once(monitored: tuple[ReplicatedMariaDbAgent, ActionContext]) -> None:
