@@ -6,7 +6,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from hamgr.executor.agent import ActionContext
@@ -18,7 +18,7 @@ from hamgr_agents.pod_template import TemplateError, references
 
 _EVERY_S = 120.0  # they are not watched: that would take the right to list all Secrets
 _AGAIN_S = 10.0  # while one is missing
-_SPARE_S = 2.0
+_LOOK_S = 2.0  # of a monitor's time
 
 
 def missing_reference(pod: Obj, read: Callable[[Kind, str, str], Obj | None]) -> str:
@@ -53,7 +53,7 @@ class NextStart:
         self._lock = threading.Lock()
         self._looked: dict[tuple[str, str], _Looked] = {}
 
-    def attributes(self, ctx: ActionContext, pod: Obj, wanted: Callable[[], Obj]) -> dict[str, str | None]:
+    def attributes(self, ctx: ActionContext, pod: Obj, wanted: Callable[[ActionContext], Obj]) -> dict[str, str | None]:
         """For a recurring monitor of a pod that is ready; the first one asks nobody, as a failover may be under way.
 
         wanted: the pod of the next start, whose template may be another one by now.
@@ -64,11 +64,10 @@ class NextStart:
             if known is None or known.uid != uid:
                 self._looked[key] = _Looked(uid, now + _AGAIN_S)
                 return {}
-        # The template's workload is read with the usual time-out: a hung API server must not fail the monitor.
-        if now >= known.due_at and ctx.left_s() > access(ctx).kube.config.read_timeout_s + _SPARE_S:
-            missing = known.missing
+        if now >= known.due_at:
+            missing, brief = known.missing, replace(ctx, kube=access(ctx).kube.within(min(_LOOK_S, ctx.left_s() / 4)))
             with suppress(KubeError, TemplateError):
-                missing = missing_reference(wanted(), partial(ask_for, ctx))
+                missing = missing_reference(wanted(brief), partial(ask_for, brief))
             known = _Looked(uid, now + (_AGAIN_S if missing else _EVERY_S), missing)
             with self._lock:
                 self._looked[key] = known

@@ -16,7 +16,7 @@ from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.parked import PATIENCE_S, Clearing, Disks, Owner
 from hamgr.kube.pods import is_in_grace, on_node
-from hamgr.kube.volumes import Volume, attach_required, in_use, resolve_claim, resolve_pv, volume_of
+from hamgr.kube.volumes import Volume, access_modes, attach_required, in_use, resolve_claim, resolve_pv, volume_of
 from hamgr_agents.rivals import Rival
 
 if TYPE_CHECKING:
@@ -87,6 +87,11 @@ def awaits_end(ctx: ActionContext, *, leaving: bool, foreign: bool) -> bool:
     """Whether a start goes on waiting for a pod in its way. A foreign one is not to run it out of time: that would be
     a failure, and held against the node."""
     return leaving and not (foreign and ctx.left_s() < _TO_STAND_BACK_S)
+
+
+def modes_of(ctx: ActionContext, namespace: str, claim: str) -> Sequence[str]:
+    """The access modes of a claim, also one too new for the watch; empty: there is none. Raises KubeError."""
+    return access_modes(look_up(ctx, PVC, claim, namespace) or ask_for(ctx, PVC, claim, namespace))
 
 
 def volume_behind(ctx: ActionContext, namespace: str, claim: str) -> Volume:

@@ -5,14 +5,13 @@ from __future__ import annotations
 
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, PVC, Obj, instance_of, is_terminating
+from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Obj, instance_of, is_terminating
 from hamgr.kube.parked import is_known_to_controller, why_it_cannot_wait
 from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
 from hamgr.kube.volumes import (
     Attachment,
     UnusableVolume,
     Volume,
-    access_modes,
     attachments,
     claims_of,
     delete_attachment,
@@ -21,7 +20,7 @@ from hamgr.kube.volumes import (
     note_let_go,
     note_not_attached,
 )
-from hamgr_agents.observation import access, ask_for, dead_mount, look_up, volume_behind
+from hamgr_agents.observation import access, ask_for, dead_mount, modes_of, volume_behind
 
 _OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does not fit
 
@@ -29,7 +28,7 @@ _OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does no
 def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
     """Why this pod is not parked on this node; empty: it may be."""
     namespace = ctx.text("namespace")
-    modes = {claim: access_modes(look_up(ctx, PVC, claim, namespace)) for claim in claims_of(wanted)}
+    modes = {claim: modes_of(ctx, namespace, claim) for claim in claims_of(wanted)}
     if why := why_it_cannot_wait(wanted, modes):
         return why
     claims = (claim for claim in modes if is_for_one_node(wanted, claim, modes[claim]))

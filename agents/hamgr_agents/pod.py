@@ -72,7 +72,6 @@ from hamgr.kube.pods import (
 from hamgr.kube.volumes import (
     SINGLE_WRITER,
     UnusableVolume,
-    access_modes,
     attachments_among,
     claims_of,
 )
@@ -88,6 +87,7 @@ from hamgr_agents.observation import (
     find_rival,
     look_up,
     may_be_late,
+    modes_of,
     no_kubelet,
     settle,
     volume_behind,
@@ -515,7 +515,7 @@ class PodAgent(Agent):
         claims: list[tuple[str, str]] = []
         attached: set[str] = set()
         for claim in claims_of(pod):
-            modes = access_modes(look_up(ctx, PVC, claim, namespace) or ask_for(ctx, PVC, claim, namespace))
+            modes = modes_of(ctx, namespace, claim)
             if modes and not SINGLE_WRITER & set(modes):
                 continue  # of one whose modes nobody knows the strictest is assumed
             try:
@@ -593,7 +593,7 @@ class PodAgent(Agent):
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
         result = self._patience.judge(ctx, pod, judged, answer)
         if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
-            attributes |= self._next_start.attributes(ctx, pod, lambda: self.wanted(ctx))
+            attributes |= self._next_start.attributes(ctx, pod, self.wanted)
         if result.rc not in RUNS or (is_up and not answer.trouble):
             attributes[f"{AILING}{ctx.name}"] = None
         return replace(result, attributes={**attributes, **result.attributes})

@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
+from math import inf
 from typing import Any
 from urllib.parse import urlencode
 
@@ -110,6 +111,7 @@ class Kube:
         self._connection = Connection(self.config)
         self._closing = threading.Event()
         self._gates: tuple[Gate, ...] = ()
+        self._deadline = inf
         self._lists = BatchedReads[Listing](_BATCH_S)
         self._gets = BatchedReads[Obj](_BATCH_S)
 
@@ -118,6 +120,12 @@ class Kube:
         gated = copy.copy(self)
         gated._gates = (gate, *self._gates)
         return gated
+
+    def within(self, seconds: float) -> Kube:
+        """The same connections, for requests that are over by then, repeats included, or raise Unavailable."""
+        bounded = copy.copy(self)
+        bounded._deadline = min(self._deadline, time.monotonic() + seconds)
+        return bounded
 
     def admit(self, what: str, wanted_s: float) -> float:
         """Pass the gates for a change by other means than a request to Kubernetes; the seconds that it gets.
@@ -284,7 +292,11 @@ class Kube:
         timeout = timeout_s or self.config.read_timeout_s
         for attempt in self._attempts(repeatable):
             with attempt:
-                data = self._send(method, path, body, query, media, timeout)
+                if (left_s := self._deadline - time.monotonic()) <= 0:
+                    raise Unavailable(
+                        0, "Timeout", f"no time is left to ask the Kubernetes API server: {method} {path}"
+                    )
+                data = self._send(method, path, body, query, media, min(timeout, left_s))
         parsed = json.loads(data) if data else {}
         return parsed if isinstance(parsed, dict) else {}
 
@@ -301,7 +313,7 @@ class Kube:
             return min(asked_for or doubled(0.1, state.attempt_number), _LONGEST_PAUSE_S)
 
         def sleep(seconds: float) -> None:
-            self._closing.wait(seconds)
+            self._closing.wait(min(seconds, self._deadline - time.monotonic()))
 
         return Retrying(
             retry=retry_if_exception(worth_repeating),

@@ -178,8 +178,6 @@ def test_a_secret_that_is_deleted_while_it_runs_is_told_of_until_it_is_back(
         return result.attributes.get("unstartable-db", "nothing yet")
 
     assert told() == "nothing yet"
-    hurried = agent.perform("monitor", context("db", "n1", timeout_s=5, template=template, interval_ms=1000))
-    assert "unstartable-db" not in hurried.attributes
     assert str(told()).startswith("Secret default/tls, needed for")
     world.kube.post(SECRET.collection("default"), {"metadata": {"name": "tls"}})
     assert told() is None

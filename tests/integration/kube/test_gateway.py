@@ -145,6 +145,14 @@ def test_throttled_calls_are_repeated_after_the_time_asked_for(
     assert len(server.requests) == 3
 
 
+def test_nothing_is_repeated_beyond_a_deadline(scripted: Callable[..., Any], open_kube: Callable[..., Kube]) -> None:
+    """Three slow refusals took a monitor's whole time, which counted as a failure of the database."""
+    server = scripted(lambda *_: (503, {"Retry-After": "2"}, b"upstream down"))
+    with pytest.raises(Unavailable, match="no time is left"):
+        open_kube(server.url).within(1.5).get(f"{PODS}/a")
+    assert len(server.requests) <= 1
+
+
 def test_server_errors_are_repeated_for_idempotent_calls_alone(
     scripted: Callable[..., Any], open_kube: Callable[..., Kube]
 ) -> None:
