@@ -77,13 +77,18 @@ def with_closed_nodes(
     counts on one that was closed: the other one would be stopped only to fail there as well.
     """
     others = tuple(rule for rule in rules if rule.code != CLOSED)
-    sets = [clone for clone in _sets(cib).values() if _failed_on(clone, cib) or _is_intricate(cib, now)]
+    sets = list(_sets(cib).values())
+    if sets and not _is_intricate(cib, now):
+        sets = [clone for clone in sets if _failed_on(clone, cib)]
     if not sets:
         return others
     failed = {(clone.id, node) for clone in sets if _is_crowded(clone, cib) for node in _failed_on(clone, cib)}
     still = {rule.resource for rule in before if rule.code == CLOSED and (rule.resource, rule.node) in failed}
     kept = [rule for rule in before if rule.code == CLOSED and rule.resource in still]
     ruled = located(cib, others)
+    if (by_failures := [rule for rule in kept if (rule.resource, rule.node) in failed]) != kept:
+        tried = _assigned(spread(ruled, by_failures), now)  # what has closed the others may be over
+        kept = [rule for rule in kept if rule in by_failures or rule.node not in tried[rule.resource].values()]
     so_far = _assigned(spread(ruled, kept), now)
     closed = [
         NodeRule(CLOSED, clone.id, node, f"node {node} can take no further instance")

@@ -38,6 +38,7 @@ def unwatched_masters(doc: StatusDoc, node: str = "") -> str:
 
 def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
     """Copies that are up and do not follow, and masters that lack one: healthy to whoever asks if they answer."""
+    yield from (Lasting(found, REPLICA_S) for top in doc.resources for found in _on_one_node(top, doc))
     leaves = ((top, leaf) for top in doc.resources for leaf in primitives(top))
     for top, leaf in (pair for pair in leaves if pair[1].role in ("Promoted", "Unpromoted")):
         for node in (node for node in doc.nodes if node.name in leaf.nodes):
@@ -66,6 +67,16 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                 if has_stopped_following(leaf.id, node.attributes) and has_promoted(top):
                     text, after_s = f"{text}; `hamgr reseed {leaf.id}` gives it a new copy of the data", 0.0
                 yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
+
+
+def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
+    places = [node for leaf in primitives(top) if leaf.agent == REPLICATED for node in leaf.nodes]
+    if len(places) > 1 and len(set(places)) == 1 and len(doc.nodes) > 1:
+        text = (
+            f"all instances of {top.id} that run are on {places[0]}: if that is lost, a failover has to bring a disk "
+            f"up elsewhere. `hamgr why {top.id}` tells what keeps them from the other nodes"
+        )
+        yield Finding("set-on-one-node", text, resource=top.id, node=places[0])
 
 
 def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStatus, doc: StatusDoc) -> str:

@@ -47,12 +47,12 @@ def starts_last(transition: Transition, clone: str, members: Collection[str], *,
 
 
 def _past_other_starts(transition: Transition, clone: str, members: Collection[str]) -> Transition:
-    """The transition in which the start of a clone waits for no other start. With nothing left to start it is a pseudo
-    action before the promotion, which an order of the starts does not concern."""
+    """The transition in which the start of a clone waits for nobody else's start or promotion. With nothing left to
+    start it is a pseudo action before the promotion, which an order before the start does not concern."""
     own = {action.id for action in transition.actions if action.resource == clone and action.task == "start"}
     own |= {action.id for action in transition.actions if action.key == f"{clone}_pre_notify_start_0"}
     others = (a for a in transition.actions if a.resource != clone and base_of(a.resource) not in members)
-    starts = {action.id for action in others if action.task in ("start", "running")}
+    starts = {action.id for action in others if action.task in ("start", "running", "promote", "promoted")}
     return replace(transition, edges=tuple(e for e in transition.edges if not (e[0] in starts and e[1] in own)))
 
 

@@ -13,6 +13,7 @@ from hamgr.cib import history
 from hamgr.cli.render.why import render
 from hamgr.cli.why import what_helps
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.controller.status.replica_health import REPLICA_S
 from hamgr.executor.ocf import ExecStatus
 from hamgr.executor.operations import Op
 from hamgr.scheduler.engine import run
@@ -300,6 +301,38 @@ def test_the_only_replica_is_started_beside_its_master_if_it_can_be_nowhere_else
     day.order("cleanup")
     findings(day)
     assert (day.masters(), day.where("db:1")) == ([("db:0", "n2")], ["n3"])
+
+
+def is_on_one_node(day: SetDay) -> bool:
+    """By the status."""
+    findings(day)
+    return "set-on-one-node" in {each.code for each in Desk(day).look(REPLICA_S + 1).findings}
+
+
+def test_they_part_as_soon_as_one_of_the_other_nodes_is_mended() -> None:
+    day = day_with("pair", "threshold 1", "timeout 0")
+    for node in ("n3", "n1"):
+        day.sick.add(("db:1", node))
+        findings(day)
+    assert is_on_one_node(day)
+    day.order("cleanup", resource="a", node="n1")
+    assert not is_on_one_node(day)
+    assert (day.masters(), day.where("db:1")) == ([("db:0", "n2")], ["n1"])
+
+
+def test_a_set_that_constraints_keep_on_one_node_is_not_ok() -> None:
+    day = day_with("pair", *(f"location: {{resource: a, node: {node}, score: -5}}" for node in ("n1", "n3")))
+    assert is_on_one_node(day)
+
+
+def test_an_optional_order_after_another_promotion_holds_up_no_failover() -> None:
+    order = "order: {first: b, first-action: promote, then: a, then-action: start, kind: Optional}"
+    day = day_with("pair", "second set", order)
+    day.sick.add(day.masters("db2")[0])
+    day.hold("promote db2:1")
+    day.sick.add(day.masters()[0])
+    day.rest()
+    assert [name for name, _ in day.masters()] == ["db:1"]
 
 
 def test_not_so_a_further_replica() -> None:
