@@ -262,6 +262,9 @@ class Leader:
     def _perform(self, effect: Effect) -> None:
         match effect:
             case RunOperation(op):
+                if op.task == "stop" and self._in_flight.call_off_start(op):
+                    text = f"start of {op.name} on {op.node} is called off: it is to be stopped"
+                    self._recorder.emit("called_off", text, node=op.node, resource=op.name)
                 (self._executor.schedule_recurring if op.interval_ms else self._executor.run)(op)
             case CancelMonitor():
                 self._executor.cancel_recurring(effect.resource, effect.task, effect.interval_ms, effect.node)

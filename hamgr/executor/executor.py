@@ -179,7 +179,8 @@ class Executor:
     def run(self, op: Op) -> None:
         """Run one action, after those of its instance and node that were asked for before.
 
-        The same action asked for again while it waits or runs is not run twice: both get its result.
+        The same action asked for again while it waits or runs is not run twice: both get its result. A stop calls
+        off a start: that ends as soon as its agent sees so.
         """
         with self._wakeup:
             if op.task in ENDS_MONITORS or op.task == "monitor":
@@ -189,6 +190,9 @@ class Executor:
                 if run.op.identity == op.identity and run.op.params == op.params:
                     run.ops.append(op)
                     return
+            for run in lane:
+                if (run.op.task, op.task) == ("start", "stop"):
+                    run.cancelled.set()
             run = _Run([op], self._clock())
             lane.append(run)
             if len(lane) == 1:
@@ -563,7 +567,10 @@ class Executor:
                     self._wakeup.notify_all()
                 run.holdups.note(why, self._clock())
 
-        in_set = number_of(op.name) is not None
+        in_set, deadline = number_of(op.name) is not None, run.deadline - self._margin_s(op)
+        kube = around.kube.behind(unless_called_off(lambda: not cancelled())) if around.kube else None
+        if kube is not None and op.interval_ms:  # a slow API server must not look like a resource that hangs
+            kube = kube.within(deadline - self._clock())
         return ActionContext(
             resource=op.resource,
             node=op.node,
@@ -571,9 +578,9 @@ class Executor:
             instance=op.name,
             meta={**op.meta, **around.orders(op.name)} if in_set else op.meta,
             interval_ms=op.interval_ms,
-            deadline=run.deadline - self._margin_s(op),
+            deadline=deadline,
             timeout_s=op.timeout_ms / 1000,
-            kube=around.kube.behind(unless_called_off(lambda: not cancelled())) if around.kube else None,
+            kube=kube,
             cache=around.cache,
             cancelled=cancelled,
             held_up=held_up,

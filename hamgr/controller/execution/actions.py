@@ -122,6 +122,9 @@ class TransitionActions:
         started = history.last_start(self._cluster_state.state(action.node), action.entry)
         key = run.key_of(action)
         timeout = timeout_ms(self._cluster.configured, action, started, self._agents)
+        if action.task == "stop":  # a kubelet ends no pod while it pulls its image, and a stop that fails is a fence
+            starts = (left.start_of(action.resource, action.node) for left in self._transitions.left)
+            timeout += sum(start.timeout_ms for start in starts if start is not None)
         record = self._record_of(run, action) if action.interval_ms else None
         action = as_started(action, started, self._agents)
         assert action.agent is not None

@@ -11,7 +11,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import runs_well
-from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, without_past_failures
+from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, called_off, without_past_failures
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
     holds_up_others,
@@ -74,6 +74,7 @@ class Timing:
             walked = self._promotions_first(transition)
             soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}
             then = "the promotion comes before what else is to be done" if soon else ""
+        passed += called_off(transition, self._transitions.left_operations)
         awaited = (each for each in self._transitions.left_operations if each not in passed)
         busy = busy_with(awaited, fenced, self._states(), configured)
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)

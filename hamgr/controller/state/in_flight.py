@@ -5,6 +5,7 @@ from __future__ import annotations
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
+from hamgr.executor.operations import Op
 
 PARK = "park"  # the key of operations that belong to no transition
 
@@ -23,6 +24,13 @@ class InFlight:
         self._history_repair.note_unwatched(node)
         for run in self._transitions.all:
             run.give_up(node, resources)
+
+    def call_off_start(self, stop: Op) -> bool:
+        """The result of a start that this stop follows is of no interest. False: there is none under way."""
+        runs = [run for run in self._transitions.left if run.start_of(stop.name, stop.node) is not None]
+        for run in runs:
+            run.give_up(stop.node, (stop.name,))
+        return bool(runs)
 
     def end_parking(self) -> None:
         """Before anything is released: no parked pod appears any more after it was looked for them."""

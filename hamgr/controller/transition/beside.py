@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from hamgr.cib import history
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState, ResourceHistory
 from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
@@ -78,6 +78,16 @@ def without_past_failures(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
         for state in cib.node_states
     )
     return replace(cib, node_states=tuple(states))
+
+
+def called_off(transition: Transition, operations: Iterable[GraphAction]) -> list[GraphAction]:
+    """The starts among operations under way whose instances the transition stops: it need not wait for them. A start
+    may wait for minutes, for a disk, an image, or what has failed meanwhile. For those of a set see `busy_replicas`."""
+    stopped = {
+        (action.entry, action.node) for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")
+    }
+    starts = (each for each in operations if each.task == "start" and number_of(each.resource) is None)
+    return [each for each in starts if (each.entry, each.node) in stopped]
 
 
 def busy_with(

@@ -72,6 +72,10 @@ class TransitionRun:
         flying = (self.actions[i] for i in sorted(self.graph.in_flight))
         return tuple(action for action in flying if action.kind == "rsc" and not action.interval_ms)
 
+    def start_of(self, instance: str, node: str) -> GraphAction | None:
+        """The start of an instance there that is under way; None: none is."""
+        return next((a for a in self.operations if (a.task, a.resource, a.node) == ("start", instance, node)), None)
+
     def why_stuck(self) -> str:
         """What is said of it when it has ended by itself, though nothing has failed and something is left."""
         left = (self.actions[i] for i in sorted(self.graph.waiting))

@@ -19,6 +19,7 @@ from hamgr.executor.operations import OpResult
 
 FILES = ["pair", "pair notify app", "three", "three notify reads"]
 AFTER_APP = "order: {first: app, then: a}"
+AFTER_DATABASE = "order: {first: a, then: app}"
 OPTIONALLY_AFTER_APP = "order: {first: app, then: a, kind: Optional}"
 FOLLOWS_THE_MASTER = "order: {first: a, first-action: promote, then: app, then-action: start}"
 
@@ -469,3 +470,43 @@ def test_an_order_holds_when_the_transition_is_left_during_the_last_start_before
     day.slow_ops.clear()
     day.rest()
     assert day.where("app")
+
+
+@pytest.mark.parametrize("slow", ["disk", "db"])
+@pytest.mark.parametrize("leave", ["", "leader", "leader in an operation"])
+@pytest.mark.parametrize("order", ["move", "ban", "standby", "disable"])
+def test_an_order_calls_off_a_start_that_takes_long(slow: str, order: str, leave: str) -> None:
+    """Who moved a database away from a node where it did not come up had to wait for that start's timeout."""
+    day = day_with("group")
+    (first,) = day.where("db")
+    day.order("ban", resource="a", node=first)
+    day.hold(f"start {slow}")
+    (start,) = day.slow_ops
+    (third,) = {"n1", "n2", "n3"} - {first, start.node}
+    day.truth.add((slow, start.node))  # it has begun
+    if order == "disable":
+        day.order("target-role", resource="a", role="Stopped")
+    elif order == "standby":
+        day.order("standby", node=start.node, on=True)
+    else:
+        day.order(order, resource="a", node=third if order == "move" else start.node)
+    day.advance(0.05)
+    (stop,) = day.executor.busy()
+    assert (stop.task, stop.lane) == ("stop", start.lane)
+    assert stop.timeout_ms > start.timeout_ms, "its pod may not end before its image is pulled"
+    if leave:
+        day.leave(leave)
+    day.rest()
+    assert day.truth == (set() if order == "disable" else {(name, third) for name in ("disk", "db", "svc")})
+    assert not day.violations
+    assert not any(history.fail_counts(day.cluster_state.state(node)) for node in (first, start.node, third))
+
+
+def test_a_database_is_recovered_though_what_needs_it_is_still_starting() -> None:
+    """That start may wait for this very database."""
+    day = day_with("group", "app", AFTER_DATABASE)
+    vanish(day, "app")
+    day.hold("start app")
+    day.sick.add(("db", *day.where("db")))
+    day.rest()
+    assert (day.sick, len(day.where("app"))) == (set(), 1)

@@ -98,6 +98,20 @@ def stuck(gate: threading.Event) -> Behavior:
     return wait
 
 
+def test_a_stop_calls_off_a_start_and_comes_after_its_end(bench: Bench) -> None:
+    def start(ctx: ActionContext) -> ActionResult:
+        wait_until(ctx.cancelled)
+        bench.agent.calls.append(("start ends", ctx.instance, ctx.node))
+        raise ActionTimeout("its image is being pulled")
+
+    bench.agent.behaviors["start"] = start
+    bench.executor.run(op("start", timeout_ms=600_000))
+    wait_until(lambda: bench.agent.calls)
+    bench.executor.run(op("stop"))
+    assert {each.op.task: each.rc for each in (bench.result(), bench.result())}["stop"] is Ocf.OK
+    assert [task for task, _, _ in bench.agent.calls] == ["start", "start ends", "stop"]
+
+
 def test_an_agent_may_give_its_exit_code_as_a_plain_number(bench: Bench) -> None:
     bench.agent.behaviors["start"] = lambda _: ActionResult(7)  # type: ignore[arg-type]
     bench.executor.run(op("start"))
