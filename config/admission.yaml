@@ -23,8 +23,8 @@ spec:
     - expression: request.namespace in ['default']
       message: hamgrd creates pods in the namespaces of its resources alone
     - expression: >-
-        has(object.metadata.labels) && 'hamgr.io/cluster' in object.metadata.labels
-        && 'hamgr.io/resource' in object.metadata.labels
+        has(object.metadata.labels) && ('hamgr.io/pulls-for' in object.metadata.labels
+        || ('hamgr.io/cluster' in object.metadata.labels && 'hamgr.io/resource' in object.metadata.labels))
       message: hamgrd creates pods with its own labels alone
     - expression: >-
         !(has(object.spec.hostNetwork) && object.spec.hostNetwork)

@@ -17,6 +17,7 @@ from hamgr.controller.signals.kube_events import KubeEvents
 from hamgr.controller.signals.leader_lease import LeaderLease
 from hamgr.controller.signals.status_map import StatusMap
 from hamgr.controller.stamping import Stamped, Stamping
+from hamgr.controller.standby.images import Images
 from hamgr.kube.gate import LeadersGate
 from hamgr.kube.objects import Obj
 from hamgr.store.leadership import Leadership
@@ -47,6 +48,7 @@ class Background:
         self.fence_cleanup = FenceCleanup(self.kube, cluster, leadership.valid, deps.clock)
         self.workloads = Workloads(self.kube, deps.clock)
         self.endings = Endings(self.kube, leadership.valid)
+        self.images = Images(self.kube, deps.cache, cluster, deps.clock)
         self.inquiries = ThreadPoolExecutor(2, thread_name_prefix="inquiry")
         self.kube_events = KubeEvents(self.kube, deps.cache, cluster, leadership.node, claims)
         self._token = 0 if leadership.token is None else leadership.token.revision
@@ -87,4 +89,5 @@ class Background:
         self.workloads.close()
         self.rejoin.close()
         self.endings.close()
+        self.images.close()
         self.inquiries.shutdown(wait=False, cancel_futures=True)

@@ -194,6 +194,7 @@ class LeaderSession:
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
         yield from self._parking.findings()
+        yield from self._background.images.findings()
 
     def _tell_unusable_keys(self) -> None:
         store = self._deps.store
@@ -273,6 +274,7 @@ class LeaderSession:
         courtesies = (
             self._parking.clear_the_way,
             self._parking.advance,
+            self._pull_images,
             self._disk_care.advance,
             lambda: self._reporter.publish(news=news or self._has_decided or bool(self._parts.transitions.all)),
         )
@@ -284,6 +286,11 @@ class LeaderSession:
             raise
         except Exception:
             log.exception("courtesy_failed")
+
+    def _pull_images(self) -> None:
+        """Not during a failover: a kubelet pulls one image at a time, as a rule."""
+        if self.idle and self._parts.cluster.configuration is not None:
+            self._background.images.look(self._parking.parked)
 
     def _look_before_starts(self) -> None:
         try:

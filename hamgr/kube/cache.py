@@ -475,7 +475,7 @@ def _is_marked(obj: Obj) -> bool:
 
 
 def _trimmed(obj: Obj) -> Obj:
-    """The object itself, less what is long and read by nobody: who has written which field, and a Node's images."""
+    """The object itself, less what is long and seldom read: who has written which field, and a Node's images."""
     obj.get("metadata", {}).pop("managedFields", None)
     (obj.get("status") or {}).pop("images", None)
     return obj

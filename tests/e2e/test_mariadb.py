@@ -107,3 +107,26 @@ def test_a_changed_template_is_told_until_the_instance_was_started_anew(stage):
     stage.order("restart", "mariadb")
     stage.wait(lambda: stage.quiet() and not told(), PATIENCE_S, "the new template to be used")
     assert stage.active_pod()["metadata"]["annotations"]["rolled-out"] == "now"
+
+
+@pytest.mark.long
+def test_an_image_that_the_standby_cannot_get_is_told_before_the_failover(stage):
+    """Its kubelet would find out only once the disk is there."""
+
+    def told():
+        return [found.text for found in stage.status().findings if found.code == "standby-no-image"]
+
+    def set_image(image):
+        stage.request("patch", path, {"spec": {"template": {"spec": {"containers": [container | {"image": image}]}}}})
+
+    stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+    path = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/mariadb"
+    (container,) = stage.request("get", path)["spec"]["template"]["spec"]["containers"]
+    set_image("registry.invalid/mariadb:10.11")
+    try:
+        stage.wait(told, PATIENCE_S, "the image to be told of")
+        assert "no such host" in told()[0]
+    finally:
+        set_image(container["image"])
+    pulling = f"/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=hamgr.io/pulls-for"
+    stage.wait(lambda: not told() and not stage.request("get", pulling)["items"], PATIENCE_S, "its pod to go")

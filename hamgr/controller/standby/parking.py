@@ -280,12 +280,13 @@ class Parking:
         probed = {action.resource for action in run.transition.actions if is_probe(action)}
         serving = {resource for resource in probed if any(map(_serves, self._pods(resource, self._cache)))}
         stay, moved, active = run.planned, run.resources_to_move(), self._active() | serving
-        for pod in self._parked():
+        for pod in self.parked():
             resource = instance_of(pod)
             if name_of(pod) not in stay and (resource in moved or resource not in active):
                 self._send_away(pod)
 
-    def _parked(self) -> list[Obj]:
+    def parked(self) -> list[Obj]:
+        """The parked pods that stay."""
         pods = [] if self._cache is None else self._cache.list(POD, labels=self._labels)
         spaces = self._cluster.namespaces
         return [pod for pod in pods if is_parked(pod) and not is_terminating(pod) and namespace_of(pod) in spaces]
@@ -339,7 +340,7 @@ class Parking:
         self._unsettled.intersection_update(looked_after)
         self._wanted = {resource: node for resource, node in self._wanted.items() if resource in looked_after}
         self._crowded = {resource: node for resource, node in self._crowded.items() if resource in looked_after}
-        for pod in self._parked():
+        for pod in self.parked():
             if instance_of(pod) not in looked_after:
                 self._send_away(pod)  # there is nothing that it could take over: it would just start
 

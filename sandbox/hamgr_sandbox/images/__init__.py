@@ -15,7 +15,7 @@ from pathlib import Path
 from hamgr_sandbox.images import kvapp, mariadb
 from hamgr_sandbox.images.model import Image, ImageMissing
 
-__all__ = ["Image", "ImageMissing", "Images"]
+__all__ = ["Image", "ImageMissing", "Images", "Pulled"]
 
 _KNOWN: Mapping[str, Callable[[Path], Image]] = {"mariadb": mariadb.image, "kvapp": kvapp.image}
 
@@ -46,6 +46,28 @@ class Images:
                 "and any name for a container that gives its command"
             )
         return Image()
+
+
+class Pulled:
+    """The names of the images that one node has pulled, in a file that outlasts its reboots."""
+
+    def __init__(self, file: Path) -> None:
+        self._file = file
+        self._names = set(file.read_text().split()) if file.exists() else set()
+
+    def add(self, reference: str) -> bool:
+        """False: it has that already."""
+        name = reference if re.search(r"[:@]", reference.rsplit("/", 1)[-1]) else f"{reference}:latest"
+        if name in self._names:
+            return False
+        self._names.add(name)
+        with self._file.open("a") as file:
+            print(name, file=file)
+        return True
+
+    def listed(self) -> list[dict[str, list[str]]]:
+        """As a Node's `status.images`."""
+        return [{"names": [name]} for name in sorted(self._names)]
 
 
 def short_name(reference: str) -> str:

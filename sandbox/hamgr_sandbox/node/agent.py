@@ -15,7 +15,7 @@ from typing import Any
 
 from hamgr_sandbox.client import Client, Informer, all_synced
 from hamgr_sandbox.disks import DiskStore
-from hamgr_sandbox.images import Images
+from hamgr_sandbox.images import Images, Pulled
 from hamgr_sandbox.node.admission import Admissions
 from hamgr_sandbox.node.background import Background
 from hamgr_sandbox.node.containers import Containers
@@ -98,6 +98,7 @@ class Agent:
             self._volumes,
             pod_network(options.pod_cidr, options.root),
             Images(options.images),
+            Pulled(options.root / "pulled"),
             lookup,
             self._events,
             Reporter(client),
@@ -119,7 +120,7 @@ class Agent:
         machine = Machine(
             options.name, options.address, port, options.boot_id, options.max_pods, options.reserved, options.labels
         )
-        heartbeat = Heartbeat(self._client, machine, self._volumes, self._events, self._health)
+        heartbeat = Heartbeat(self._client, machine, self._volumes, self._events, self._health, self._node.pulled)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._events.run())

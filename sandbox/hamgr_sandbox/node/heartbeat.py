@@ -23,6 +23,7 @@ from typing import Any
 from hamgr_sandbox.client import STRATEGIC_MERGE_PATCH, ApiError, Client
 from hamgr_sandbox.controllers import objects
 from hamgr_sandbox.disks import DRIVER
+from hamgr_sandbox.images import Pulled
 from hamgr_sandbox.node.events import Recorder
 from hamgr_sandbox.node.runtime_health import RuntimeHealth
 from hamgr_sandbox.node.status import micro_timestamp, timestamp
@@ -182,8 +183,15 @@ class Heartbeat:
     """Keeps one node known to the API server."""
 
     def __init__(
-        self, client: Client, machine: Machine, volumes: Volumes, events: Recorder, runtime: RuntimeHealth
+        self,
+        client: Client,
+        machine: Machine,
+        volumes: Volumes,
+        events: Recorder,
+        runtime: RuntimeHealth,
+        pulled: Pulled,
     ) -> None:
+        self._pulled = pulled
         self._runtime = runtime
         self._client = client
         self._machine = machine
@@ -271,6 +279,7 @@ class Heartbeat:
             raise
         reported = node.get("status") or {}
         steady, trouble = steady_status(self._machine), self._runtime.trouble
+        steady["images"] = self._pulled.listed() or None
         if needs_report(reported, steady, in_use, time.monotonic() - self._reported_at, trouble):
             told = conditions(reported.get("conditions") or [], time.time(), trouble)
             status = {**steady, "conditions": told, "volumesInUse": in_use or None}

@@ -22,7 +22,7 @@ from typing import Any
 
 from hamgr.backoff import doubled
 from hamgr_sandbox.client import ApiError
-from hamgr_sandbox.images import Image, ImageMissing, Images
+from hamgr_sandbox.images import Image, ImageMissing, Images, Pulled
 from hamgr_sandbox.network import NetworkError
 from hamgr_sandbox.node import probing
 from hamgr_sandbox.node.admission import Admissions, Rejection
@@ -66,6 +66,7 @@ class Node:
     volumes: Volumes
     network: PodNetwork
     images: Images
+    pulled: Pulled
     lookup: Lookup
     events: Recorder
     reporter: Reporter
@@ -336,13 +337,15 @@ class Worker:
         """The container's image, made ready. Raises ImageMissing."""
         reference = str(track.spec.get("image", ""))
         image = self._node.images.find(reference, has_command=bool(track.spec.get("command")))
-        if image.prepared():
+        if image.prepared() and not self._node.pulled.add(reference):
             text = f'Container image "{reference}" already present on machine and can be accessed by the pod'
             self._event(track, "Pulled", text)
             return image
         self._event(track, "Pulling", f'Pulling image "{reference}"')
         began = time.monotonic()
-        await asyncio.to_thread(image.prepare)
+        if not image.prepared():
+            await asyncio.to_thread(image.prepare)
+            self._node.pulled.add(reference)
         took = f"{(time.monotonic() - began) * 1000:.0f}ms"
         text = f'Successfully pulled image "{reference}" in {took} ({took} including waiting). Image size: 0 bytes.'
         self._event(track, "Pulled", text)

@@ -1,0 +1,143 @@
+"""The images of parked pods are pulled ahead of need: else a failover waits for the registry, which may be away.
+
+Never needed for safety. It is done beside the control loop; what fails is told in the status, and tried again.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import cache as once
+from math import inf
+
+import structlog
+
+from hamgr.api.status import Finding
+from hamgr.kube.cache import Cache
+from hamgr.kube.errors import AlreadyExists, Conflict, KubeError, Unavailable
+from hamgr.kube.gateway import Kube
+from hamgr.kube.images import LABEL_PULLS_FOR, Pull, has_pulled, is_listed, puller, pulls_for, why_not_pulled
+from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, name_of, namespace_of
+from hamgr.kube.pods import delete_gracefully, has_ended
+
+_LOOK_S = 3.0
+_LISTED_S = 600.0  # until a Node is read again: a kubelet that is short of space removes images that nothing uses
+_PULLED_S = 3600.0  # a node with many larger images never lists it
+_AGAIN_S = 60.0  # after a refusal
+_SLOW_S = 120.0  # a pull that takes longer is told of
+
+log = structlog.get_logger(__name__)
+
+
+class Images:
+    """Asked by the control thread. Without Kubernetes it does nothing."""
+
+    def __init__(
+        self, kube: Kube | None, cache: Cache | None, cluster: str, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._kube = kube
+        self._cache = cache
+        self._cluster = cluster
+        self._clock = clock
+        self._next_at = -inf
+        self._due_at: dict[Pull, float] = {}  # when it is looked for again
+        self._began_at: dict[Pull, float] = {}  # of those whose pod is there
+        self._lock = threading.Lock()
+        self._troubles: dict[Pull, Finding] = {}
+        self._pool = ThreadPoolExecutor(1, thread_name_prefix="images")
+
+    def look(self, parked: Callable[[], Iterable[Obj]]) -> None:
+        """Have the images of these pods seen to, unless that was done a moment ago or is under way."""
+        if self._kube is None or self._cache is None or self._clock() < self._next_at:
+            return
+        pods = list(parked())
+        self._next_at = inf
+        with suppress(RuntimeError):  # closed: the next leader goes on
+            self._pool.submit(self._look, self._kube, self._cache, pods)
+
+    def findings(self) -> Iterator[Finding]:
+        """For the status: the standbys whose image does not come."""
+        with self._lock:
+            return iter([self._troubles[pull] for pull in sorted(self._troubles)])
+
+    def close(self) -> None:
+        """End it; the next leader finds the pods."""
+        self._pool.shutdown(wait=False, cancel_futures=True)
+
+    def _look(self, kube: Kube, cache: Cache, parked: Iterable[Obj]) -> None:
+        try:
+            self.see_to(kube, cache, {pull: pod for pod in parked for pull in pulls_for(pod)})
+        except Exception:  # tried again later
+            log.exception("images_not_looked_at")
+        finally:
+            self._next_at = self._clock() + _LOOK_S
+
+    def see_to(self, kube: Kube, cache: Cache, wanted: Mapping[Pull, Obj]) -> None:
+        """One step for each. wanted: with a pod that needs it."""
+        pods = {(namespace_of(p), name_of(p)): p for p in cache.list(POD, labels={LABEL_PULLS_FOR: self._cluster})}
+        read_node = once(lambda name: kube.get(NODE.path(name)))  # the cache keeps no images
+        self._due_at = {pull: at for pull, at in self._due_at.items() if pull in wanted}
+        self._began_at = {pull: at for pull, at in self._began_at.items() if pull in wanted}
+        with self._lock:
+            self._troubles = {pull: found for pull, found in self._troubles.items() if pull in wanted}
+        for pull, standby in wanted.items():
+            pod = pods.pop((pull.namespace, pull.pod_name(self._cluster)), None)
+            try:
+                if pod is not None:
+                    self._follow(kube, pull, standby, pod)
+                elif self._clock() >= self._due_at.get(pull, -inf):
+                    self._begin(kube, pull, standby, read_node(pull.node))
+            except (Unavailable, AlreadyExists, Conflict):  # the next look tells
+                pass
+            except KubeError as error:
+                self._later(pull, _AGAIN_S)
+                self._tell(pull, standby, error.message)
+        for pod in (pod for pod in pods.values() if not is_terminating(pod)):
+            with suppress(KubeError):
+                delete_gracefully(kube, pod)
+
+    def _begin(self, kube: Kube, pull: Pull, standby: Obj, node: Obj) -> None:
+        if is_listed(pull.image, node):
+            self._later(pull, _LISTED_S)
+            self._tell(pull, standby, "")
+            return
+        log.info("pulling", image=pull.image, node=pull.node)
+        kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster))
+        self._later(pull, _AGAIN_S)  # should somebody delete it
+
+    def _follow(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj) -> None:
+        """A pod whose pull has failed stays: its kubelet tries again, and its events are there to be read."""
+        if is_terminating(pod):
+            return
+        if has_pulled(pod):
+            self._later(pull, _PULLED_S)
+            self._tell(pull, standby, "")
+            delete_gracefully(kube, pod)
+            return
+        if why := why_not_pulled(pod):
+            self._tell(pull, standby, why)
+        elif self._clock() - self._began_at.setdefault(pull, self._clock()) >= _SLOW_S and pull not in self._troubles:
+            self._tell(pull, standby, f"pod {name_of(pod)} has not got it within {_SLOW_S:g} s")
+        if has_ended(pod):
+            self._later(pull, _AGAIN_S)
+            delete_gracefully(kube, pod)
+
+    def _later(self, pull: Pull, in_s: float) -> None:
+        self._due_at[pull] = self._clock() + in_s
+        self._began_at.pop(pull, None)
+
+    def _tell(self, pull: Pull, standby: Obj, why: str) -> None:
+        """why: the image does not come; empty: it is there."""
+        resource = instance_of(standby)
+        text = (
+            f"image {pull.image} is not pulled to {pull.node} for the standby of {resource}, so a failover there would "
+            f"wait for it, or fail: {why}"
+        )
+        with self._lock:
+            if why:
+                self._troubles[pull] = Finding("standby-no-image", text, resource=resource, node=pull.node)
+            else:
+                self._troubles.pop(pull, None)

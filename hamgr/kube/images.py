@@ -1,0 +1,117 @@
+"""Which images a node has, and the pod that has its kubelet pull one. Pure.
+
+A kubelet pulls a pod's images only once all its volumes are mounted (pkg/kubelet/kubelet.go, SyncPod): never for a pod
+that waits for its disk. There is no other way to ask it for an image than a pod that needs it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from hamgr.kube.objects import Obj, name_of, namespace_of, uid_of
+from hamgr.kube.pods import has_ended, node_of
+
+LABEL_PULLS_FOR = "hamgr.io/pulls-for"
+"""On a pod that only pulls an image: the name of the cluster."""
+
+_CONTAINER = "pull"
+_OF_THE_POD = ("imagePullSecrets", "serviceAccountName", "securityContext", "tolerations", "runtimeClassName")
+_LITTLE = {"cpu": "10m", "memory": "32Mi"}  # a quota admits no pod that names none
+_AFTER_THE_PULL = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
+_NO_PULL = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ImageInspectError", "RegistryUnavailable")
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Pull:
+    """An image that is wanted on a node, by the credentials of a namespace."""
+
+    node: str
+    namespace: str
+    image: str
+
+    def pod_name(self, cluster: str) -> str:
+        """Of the pod that pulls it."""
+        told = f"{cluster} {self.node} {self.image}"
+        return f"hamgr-pull-{hashlib.sha256(told.encode()).hexdigest()[:10]}"
+
+
+def pulls_for(pod: Mapping[str, Any]) -> set[Pull]:
+    """What a bound pod needs on its node, and may have pulled."""
+    return {Pull(node_of(pod), namespace_of(pod), container["image"]) for container in _pulling(pod)}
+
+
+def _pulling(pod: Mapping[str, Any]) -> Iterator[Obj]:
+    containers = (*(pod["spec"].get("initContainers") or []), *pod["spec"]["containers"])
+    return (each for each in containers if each.get("image") and each.get("imagePullPolicy") != "Never")
+
+
+def is_listed(image: str, node: Mapping[str, Any]) -> bool:
+    """Whether a Node's status names an image. It has the 50 largest as a rule, by their full names: with the registry
+    that the runtime takes for a short one, and once by tag, once by digest."""
+    name, _, digest = image.partition("@")
+    head, slash, last = name.rpartition("/")
+    last, _, tag = last.partition(":")
+    wanted = f"{head}{slash}{last}" + (f"@{digest}" if digest else f":{tag or 'latest'}")
+    listed = {name for each in (node.get("status") or {}).get("images") or [] for name in each.get("names") or []}
+    first = head.partition("/")[0]
+    if wanted in listed or first == "localhost" or "." in first or ":" in first:
+        return wanted in listed
+    return (wanted if head else f"library/{wanted}") in {name.partition("/")[2] for name in listed}
+
+
+def puller(pull: Pull, pod: Mapping[str, Any], cluster: str) -> Obj:
+    """A pod that pulls an image of this one, with its credentials, and is admitted where that is. It has no volume and
+    no token, and runs `true`, which the image need not have."""
+    (container, *_) = (each for each in _pulling(pod) if each["image"] == pull.image)
+    own = {
+        "name": _CONTAINER,
+        "image": pull.image,
+        "imagePullPolicy": "IfNotPresent",
+        "command": ["true"],
+        "resources": {"requests": _LITTLE, "limits": _LITTLE},
+        **{key: container[key] for key in ("securityContext",) if key in container},
+    }
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            "name": pull.pod_name(cluster),
+            "namespace": pull.namespace,
+            "labels": {LABEL_PULLS_FOR: cluster},
+            "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": name_of(pod), "uid": uid_of(pod)}],
+        },
+        "spec": {
+            **{key: pod["spec"][key] for key in _OF_THE_POD if key in pod["spec"]},
+            "nodeName": pull.node,
+            "restartPolicy": "Never",
+            "automountServiceAccountToken": False,
+            "terminationGracePeriodSeconds": 1,
+            "containers": [own],
+        },
+    }
+
+
+def has_pulled(pod: Mapping[str, Any]) -> bool:
+    """Of a `puller`, whatever has become of its container then."""
+    status = _status(pod)
+    return bool(status.get("imageID")) or _waiting(pod).get("reason") in _AFTER_THE_PULL
+
+
+def why_not_pulled(pod: Mapping[str, Any]) -> str:
+    """Of a `puller` that has not: what its kubelet says against it; empty: it is at it."""
+    if has_ended(pod):
+        return str(pod["status"].get("message") or pod["status"].get("reason") or "its pod has ended")
+    waiting = _waiting(pod)
+    return str(waiting.get("message") or waiting["reason"]) if waiting.get("reason") in _NO_PULL else ""
+
+
+def _status(pod: Mapping[str, Any]) -> Mapping[str, Any]:
+    statuses = (pod.get("status") or {}).get("containerStatuses") or []
+    return next((each for each in statuses if each.get("name") == _CONTAINER), {})
+
+
+def _waiting(pod: Mapping[str, Any]) -> Mapping[str, Any]:
+    return (_status(pod).get("state") or {}).get("waiting") or {}
