@@ -70,10 +70,10 @@ from hamgr.kube.pods import (
     unready_run,
 )
 from hamgr.kube.volumes import (
-    SINGLE_WRITER,
     UnusableVolume,
     attachments_among,
     claims_of,
+    is_for_one_writer,
 )
 from hamgr_agents.departure import why_it_may_start, why_it_may_write, why_not_departed
 from hamgr_agents.monitoring import Answer, Patience, sick_disk
@@ -516,7 +516,7 @@ class PodAgent(Agent):
         attached: set[str] = set()
         for claim in claims_of(pod):
             modes = modes_of(ctx, namespace, claim)
-            if modes and not SINGLE_WRITER & set(modes):
+            if modes and not is_for_one_writer(modes):
                 continue  # of one whose modes nobody knows the strictest is assumed
             try:
                 volume = volume_behind(ctx, namespace, claim)

@@ -308,7 +308,7 @@ class _VolumeFinder:
     def _add_volumes(self, namespace: str, pod: str, listed: Sequence[Obj], *, planned: bool = False) -> None:
         told = f"{namespace}/{pod}"
         self.obstacles += obstacles.beside_claims(listed, told)
-        for claim, read_only in obstacles.claims_among(listed):
+        for claim, read_only in volumes.claims_among(listed):
             self._users[namespace, claim].add(told)
             self.add_claim(namespace, claim, told, planned=planned or read_only, read_only=read_only)
 

@@ -9,20 +9,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from hamgr.fencer.reasons import Reason, reason
-from hamgr.kube.volumes import OF_ONE_POD, volume_of
+from hamgr.kube.volumes import OF_ONE_POD, claims_among, volume_of
 
 _CLAIM = "persistentVolumeClaim"
 _NO_SOURCES = frozenset(
     {"capacity", "accessModes", "claimRef", "storageClassName", "nodeAffinity", "mountOptions"}
     | {"persistentVolumeReclaimPolicy", "volumeMode", "volumeAttributesClassName"}
 )
-
-
-def claims_among(volumes: Sequence[Mapping[str, Any]]) -> Iterator[tuple[str, bool]]:
-    """Each claim, and whether it is only read."""
-    for source in (volume.get(_CLAIM) for volume in volumes):
-        if isinstance(source, dict) and "claimName" in source:  # else a slip, of which no API server has made a pod
-            yield str(source["claimName"]), bool(source.get("readOnly"))
 
 
 def beside_claims(volumes: Sequence[Mapping[str, Any]], pod: str) -> Iterator[Reason]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import time
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -38,7 +38,7 @@ from hamgr.kube.pods import has_ended
 OF_ONE_POD = frozenset({"emptyDir", "configMap", "secret", "projected", "downwardAPI", "ephemeral", "gitRepo", "image"})
 """Kinds of volumes that live and die with one pod, or that no pod writes."""
 
-SINGLE_WRITER = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
+_SINGLE_WRITER = frozenset({"ReadWriteOnce", "ReadWriteOncePod"})
 """Access modes of a claim to which one pod at a time may write; Kubernetes keeps to that for nodes, not for pods."""
 
 # How the attach-detach controller waits for the end of a VolumeAttachment (csi_attacher.go): it looks at the name after
@@ -104,7 +104,7 @@ def volume_of(pv: Mapping[str, Any]) -> Volume:
             "UnusableVolume",
             f"PersistentVolume {name_of(pv)} is not a CSI volume, so nothing tells who holds its disk",
         )
-    multi_attach = not SINGLE_WRITER.issuperset(access_modes(pv))
+    multi_attach = not _SINGLE_WRITER.issuperset(access_modes(pv))
     return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]), multi_attach)
 
 
@@ -136,6 +136,13 @@ def claims_of(pod: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(v["persistentVolumeClaim"]["claimName"] for v in volumes if v.get("persistentVolumeClaim"))
 
 
+def claims_among(volumes: Iterable[Mapping[str, Any]]) -> Iterator[tuple[str, bool]]:
+    """Each claim among a pod's volumes, and whether it is only read."""
+    for source in (volume.get("persistentVolumeClaim") for volume in volumes):
+        if isinstance(source, dict) and source.get("claimName"):  # else a slip, of which no API server has made a pod
+            yield str(source["claimName"]), bool(source.get("readOnly"))
+
+
 def written_claims(pod: Mapping[str, Any]) -> tuple[str, ...]:
     """The claims that a pod mounts for writing."""
     spec, written = pod.get("spec") or {}, _written_mounts(pod)
@@ -145,7 +152,12 @@ def written_claims(pod: Mapping[str, Any]) -> tuple[str, ...]:
 
 def is_for_one_node(pod: Mapping[str, Any], claim: str, modes: Collection[str]) -> bool:
     """Whether a claim of a pod must not be attached to a second node: it is written, or is meant for one."""
-    return claim in written_claims(pod) or not SINGLE_WRITER.isdisjoint(modes)
+    return claim in written_claims(pod) or is_for_one_writer(modes)
+
+
+def is_for_one_writer(modes: Collection[str]) -> bool:
+    """Of a claim's access modes."""
+    return not _SINGLE_WRITER.isdisjoint(modes)
 
 
 def pod_of_set(name: str, spec: Mapping[str, Any], number: int = 0) -> str:

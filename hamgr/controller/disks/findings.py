@@ -26,7 +26,6 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
 from hamgr.kube.volumes import (
-    SINGLE_WRITER,
     UnusableVolume,
     Volume,
     access_modes,
@@ -34,6 +33,7 @@ from hamgr.kube.volumes import (
     attachment_of,
     before_scaling,
     claims_of,
+    is_for_one_writer,
     volume_of,
 )
 
@@ -117,7 +117,7 @@ def shared_disks(
     """
     for claim, ids in shared_claims(cib, workloads):
         modes = access_modes(claims.get(claim))
-        if not SINGLE_WRITER & set(modes):
+        if not is_for_one_writer(modes):
             continue
         running = [name for name in ids if name in active]
         first = (running or ids)[0]
@@ -189,7 +189,7 @@ def attached_twice(
         if (found := attachment_of(va)).attached:
             nodes.setdefault(attached_pv(va), []).append(found.node)
     for claim, (pvc, pv) in claims.items():
-        if pv is not None and _is_for_one(pvc) and len(there := nodes.get(name_of(pv), [])) > 1:
+        if pv is not None and is_for_one_writer(access_modes(pvc)) and len(there := nodes.get(name_of(pv), [])) > 1:
             text = (
                 f"the disk of claim {'/'.join(claim)} is attached to {' and '.join(sorted(there))} at once, so that "
                 "two could write to it: on the node where it is not started, delete its pod and then its "
@@ -201,17 +201,13 @@ def attached_twice(
 def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:
     """Disks for one writer whose PersistentVolume allows more."""
     for claim, (pvc, pv) in claims.items():
-        if pv is not None and _is_for_one(pvc) and (volume := _volume(pv)) and volume.multi_attach:
+        if pv is not None and is_for_one_writer(access_modes(pvc)) and (volume := _volume(pv)) and volume.multi_attach:
             text = (
                 f"claim {'/'.join(claim)} is for one writer, but its PersistentVolume {volume.pv} is "
                 f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
                 "standby is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
             )
             yield Finding("disk-multi-attach", text)
-
-
-def _is_for_one(pvc: Obj | None) -> bool:
-    return not SINGLE_WRITER.isdisjoint(access_modes(pvc))
 
 
 def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:

@@ -15,7 +15,7 @@ from hamgr.controller.transition.disk_order import holds_disk
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.objects import Obj, listed_in, name_of
-from hamgr.kube.volumes import claims_of_set
+from hamgr.kube.volumes import claims_among, claims_of_set
 
 
 def source_of(primitive: Primitive) -> Source | None:
@@ -62,10 +62,7 @@ def claims_written(primitive: Primitive, workloads: Mapping[Source, Obj]) -> tup
 
 def _mounted(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Iterator[tuple[str, bool]]:
     """The claims in the pods of a resource, and whether they are mounted to be read alone."""
-    for volume in listed_in(pod_spec(primitive, workloads), "volumes"):
-        source = volume.get("persistentVolumeClaim")
-        if isinstance(source, dict) and source.get("claimName"):
-            yield str(source["claimName"]), bool(source.get("readOnly"))
+    return claims_among(listed_in(pod_spec(primitive, workloads), "volumes"))
 
 
 def find_bars(

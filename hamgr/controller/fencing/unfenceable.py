@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.kube.volumes import volume_of, volumes_as_used
+from hamgr.kube.volumes import claims_among, volume_of, volumes_as_used
 
 Names = Collection[tuple[str, str]]
 
@@ -80,7 +80,7 @@ class _Found:
         for pod in pods:
             volumes, told = volumes_as_used(pod["spec"]), f"{namespace_of(pod)}/{name_of(pod)}"
             self.obstacles += obstacles.beside_claims(volumes, told)
-            for claim, read_only in obstacles.claims_among(volumes):
+            for claim, read_only in claims_among(volumes):
                 disk = self.add_claim(namespace_of(pod), claim, told, read_only=read_only)
                 if disk is not None and disk.driver in drivers:
                     self.obstacles += self._of_attachment(disk, node_of(pod))
