@@ -137,6 +137,7 @@ class LeaderSession:
             submit=self._reports.submit,
             outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
+            not_parked=self._parking.refusals,
         )
         handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags)
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
@@ -326,6 +327,7 @@ class LeaderSession:
             case KubeChanged():
                 self._kube_changed(event)
             case OperationEnded(result):
+                self._parking.note_result(result)
                 self._leader.operation_ended(result)
             case FenceChanged(record):
                 self._leader.fence_changed(record)

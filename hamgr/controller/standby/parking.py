@@ -40,7 +40,8 @@ from hamgr.controller.standby.room import Room
 from hamgr.controller.state.in_flight import PARK
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.tree import values_of
-from hamgr.executor.operations import Op
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
@@ -214,6 +215,7 @@ class Parking:
         self._down_at: dict[str, float] = {}  # node: when it was last seen to be down, in monotonic seconds
         self._unsettled: set[str] = set()  # resources whose standby gives way to a better one, or to a new one
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
+        self._refusals: dict[str, OpResult] = {}  # resource: the last attempt to park it, if that has failed
         self._room = Room(parts.cluster_name, parts.clock)
         self._crowded: dict[str, str] = {}  # resource: the node on which none is, for lack of room
         self._under_way: object = None  # as it was last seen, and since when it is so
@@ -253,6 +255,17 @@ class Parking:
     def wanted(self) -> dict[str, str]:
         """The node on which a pod of each resource should be parked."""
         return dict(self._wanted)
+
+    def note_result(self, result: OpResult) -> None:
+        """Of any action."""
+        if result.op.task == "park":
+            self._refusals.pop(result.op.name, None)
+            if result.rc is not Ocf.OK:
+                self._refusals[result.op.name] = result
+
+    def refusals(self) -> dict[str, str]:
+        """Of each resource, why no pod of it was parked where one is `wanted`, if its agent has said so."""
+        return {name: said.reason for name, said in self._refusals.items() if self._wanted.get(name) == said.op.node}
 
     def findings(self) -> Iterator[Finding]:
         """For the status: the nodes that have no room for the standbys that belong there."""
@@ -338,6 +351,7 @@ class Parking:
 
     def _forget_others(self, looked_after: Collection[str]) -> None:
         self._unsettled.intersection_update(looked_after)
+        self._refusals = {resource: said for resource, said in self._refusals.items() if resource in looked_after}
         self._wanted = {resource: node for resource, node in self._wanted.items() if resource in looked_after}
         self._crowded = {resource: node for resource, node in self._crowded.items() if resource in looked_after}
         for pod in self.parked():

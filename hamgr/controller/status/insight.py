@@ -27,6 +27,7 @@ class Insight:
     a pod of it should be parked and is not warm. waiting: by primitive, what is missing outside for its start. held_up:
     by primitive, the action that is held up and keeps it from starting. refused: by primitive, why its promotion was.
     constraints: those in force. unprobed: what ran until its history was dropped, by `hamgr refresh` say.
+    not_parked: by primitive, why its agent has parked no pod.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -35,6 +36,7 @@ class Insight:
     more_to_come: bool = False
     stranded: Mapping[str, Stranded] = field(default_factory=dict)
     unwarmed: Mapping[str, str] = field(default_factory=dict)
+    not_parked: Mapping[str, str] = field(default_factory=dict)
     waiting: Mapping[str, str] = field(default_factory=dict)
     held_up: Mapping[str, str] = field(default_factory=dict)
     refused: Mapping[str, str] = field(default_factory=dict)

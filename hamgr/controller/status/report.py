@@ -84,8 +84,10 @@ class Reporter:
         submit: Submit,
         outlook: Outlook,
         others: Callable[[], Iterable[Finding]] = tuple,
+        not_parked: Callable[[], Mapping[str, str]] = dict,
     ) -> None:
-        """standbys: as `Parking.wanted`. submit: has drafts filled in. others: findings of others."""
+        """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
+        findings of others."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -103,6 +105,7 @@ class Reporter:
         self._cache = cache
         self._disks = leader.disks
         self._standbys = standbys
+        self._not_parked = not_parked
         self._others = others
         self._submit = submit
         self._outlook = outlook
@@ -211,6 +214,7 @@ class Reporter:
             more_to_come=self._transitions.wanted,
             stranded=self._outlook.stranded(),
             unwarmed=self._standbys(),
+            not_parked=self._not_parked(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
             refused=self._refusals.promotions,
             constraints=() if cib is None else cib.constraints,

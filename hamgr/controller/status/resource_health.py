@@ -208,20 +208,9 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
     if leaf.id in insight.unwarmed and not _is_stranded(leaf, insight):
         node = insight.unwarmed[leaf.id]
-        text = (
-            f"{leaf.id} has no warm pod on {node}: a failover takes up to 10 s longer; image, resources, taints there?"
-            " For minutes after a move it may also wait for kube-controller-manager"
-        )
-        yield Lasting(
-            Finding(
-                "standby-not-warm",
-                f"{text} (`kubectl describe pod {pod_name(leaf.id, node)}`)",
-                "warning",
-                leaf.id,
-                node,
-            ),
-            after_s=PARKING_S,
-        )
+        why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may tell why"
+        text = f"{leaf.id} has no warm pod on {node}, so a failover takes up to 10 s longer: {why}"
+        yield Lasting(Finding("standby-not-warm", text, resource=leaf.id, node=node), after_s=PARKING_S)
 
 
 def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:

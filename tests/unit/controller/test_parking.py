@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fixtures.desk import Desk
 from fixtures.leader_world import World, at_once, cluster_file, published_by, reporter_of
 
 from hamgr.cib import history
@@ -18,6 +19,8 @@ from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.standby.parking import Parking, to_stay
 from hamgr.controller.state.in_flight import PARK
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
@@ -955,3 +958,18 @@ def test_a_kubelet_that_has_refused_a_pod_for_its_limit_is_left_alone_for_ten_mi
     assert orders(world, pods, parking) == []
     world.time += 10
     assert orders(world, pods, parking) == [("park", "n2")]
+
+
+def test_the_status_says_why_none_was_parked() -> None:
+    """It advised to describe a pod that a quota had kept from being made."""
+    world = at_rest("n3")
+    parking = parking_of(world, Pods(n1=False))
+    parking.advance()
+    op = world.executor.in_flight.pop()
+    parking.note_result(OpResult(op, Ocf.ERR_GENERIC, ExecStatus.DONE, "exceeded quota"))
+    desk = Desk(world)
+    desk.unwarmed, desk.not_parked = parking.wanted(), parking.refusals()
+    (text,) = (each.text for each in desk.look(after_s=26).findings if each.code == "standby-not-warm")
+    assert text == "db has no warm pod on n2, so a failover takes up to 10 s longer: exceeded quota"
+    parking.note_result(OpResult(op, Ocf.OK, ExecStatus.DONE))
+    assert not parking.refusals()
