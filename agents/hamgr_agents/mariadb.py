@@ -223,6 +223,7 @@ class MariaDbAgent(PodAgent):
         import pymysql
 
         bound = max(min(ctx.seconds("write_timeout"), ctx.left_s()), _SHORTEST_S)
+        has_its_time = bound >= min(ctx.seconds("write_timeout"), ctx.timeout_s / 2)  # or Kubernetes has had it
         hung = f"{where} answers, but its disk does not: no write has come back within {bound:g} s"
         try:
             with writing(replace(login, bound_s=bound), access(ctx).kube.admit, _TURN_S) as session:
@@ -231,10 +232,10 @@ class MariaDbAgent(PodAgent):
         except AtWork:  # it writes as well: the next monitor tells
             return Answer(heard=True)
         except Lingers as error:  # our last session, or the last leader's, still waits for its own row
-            return _hung(login, where, f"{hung}: {error}", overdue=error.for_s >= bound)
+            return _hung(login, where, f"{hung}: {error}", overdue=has_its_time and error.for_s >= bound)
         except pymysql.MySQLError as error:
             if code_of(error) == _LOST and "timed out" in str(error):
-                return _hung(login, where, hung)
+                return _hung(login, where, hung, overdue=has_its_time)
             return _judge_write(error, where)
         except OSError as error:
             return Answer(trouble=f"{where} does not answer: {error}")

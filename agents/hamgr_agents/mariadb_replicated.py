@@ -107,6 +107,7 @@ from hamgr_agents.sql import (
 _HEIR, _MASTER, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
+_SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
 _GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
@@ -453,7 +454,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """A recurring monitor's result by the pod as it was seen last, if its server runs; None: nothing can be said.
         A failure is not found so: what was done about it would stop halfway."""
         here = (pod for pod in self._running(ctx, ctx.number or 0) if node_of(pod) == ctx.node)
-        if not ctx.interval_ms or (pod := next(here, None)) is None:
+        if not ctx.interval_ms or (pod := next(here, None)) is None or reports_as(pod) is None:
             return None
         answer = self.ask(ctx, pod)
         if not answer.heard or answer.trouble or answer.broken:
@@ -873,19 +874,20 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """As it was in the last seconds, since a set asks each second; or before the API server went away."""
-        where, now = (ctx.text("namespace"), secret, key), ctx.clock()
+        where = (ctx.text("namespace"), secret, key)
         with self._guard:
             known = self._passwords.get(where)
-        if known is not None and (known.until > now or is_blind(ctx)):
+        if known is not None and (known.until > ctx.clock() or is_blind(ctx)):
             return known.value
+        asking = ctx if known is None else replace(ctx, kube=access(ctx).kube.within(_SECRET_AGAIN_S))
         try:
-            value = super().secret_value(ctx, secret, key)
+            value = super().secret_value(asking, secret, key)
         except Unavailable:
             if known is None:
                 raise
             value = known.value
         with self._guard:
-            self._passwords[where] = _Known(value, now + _SECRET_S)
+            self._passwords[where] = _Known(value, ctx.clock() + _SECRET_S)
         return value
 
 

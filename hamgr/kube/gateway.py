@@ -155,7 +155,11 @@ class Kube:
 
     def get_shared(self, path: str) -> Obj:
         """`get` for what many actions read at once, such as their Node. They get the same object: do not change it."""
-        return self.get(path) if TRACING.is_heard else self._gets.read(path, lambda: self.get(path))
+        return self.get(path) if self._asks_alone() else self._gets.read(path, lambda: self.get(path))
+
+    def _asks_alone(self) -> bool:
+        """A request is told as a step of the action whose thread sends it, and has that one's deadline."""
+        return TRACING.is_heard or self._deadline < inf
 
     def list(self, path: str, *, label_selector: str = "", field_selector: str = "") -> Listing:
         """GET a whole collection, page by page. Threads that ask at once get the same objects: do not change them.
@@ -163,7 +167,7 @@ class Kube:
         Raises Gone when it changed too fast to be paged through.
         """
         asked = (path, label_selector, field_selector)
-        if TRACING.is_heard:  # a request is told as a step of the action whose thread sends it
+        if self._asks_alone():
             return self._list(*asked)
         listing = self._lists.read(asked, lambda: self._list(*asked))
         return Listing([*listing.items], listing.resource_version)

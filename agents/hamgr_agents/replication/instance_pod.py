@@ -154,14 +154,15 @@ def certificates_of(pod: Mapping[str, Any]) -> str:
     return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == _TLS_VOLUME), "")
 
 
-def reports_as(pod: Mapping[str, Any]) -> tuple[str, str]:
-    """The `report_user` and `report_host` of the server in an instance's pod: its set, and which instance it is."""
+def reports_as(pod: Mapping[str, Any]) -> tuple[str, str] | None:
+    """The `report_user` and `report_host` of the server in an instance's pod: its set, and which instance it is.
+    None: it was not told."""
     words = [word for container in pod["spec"]["containers"] for word in _words(container)]
 
     def last(option: str) -> str:
         return next((word.removeprefix(option) for word in reversed(words) if word.startswith(option)), "")
 
-    return last(_REPORT_USER), last(_REPORT_HOST)
+    return (last(_REPORT_USER), last(_REPORT_HOST)) if last(_REPORT_USER) else None
 
 
 def certificate_arguments(folder: str) -> tuple[str, ...]:

@@ -442,6 +442,9 @@ def test_a_disk_that_hangs_is_noticed_though_the_server_answers(
 ) -> None:
     agent, ctx, _ = monitored(context, params_for(server_on_disk, world) | {"write_timeout": "500ms"})
     disk.stall("pvc-1")
+    late = replace(ctx, deadline=ctx.clock() + 0.2)
+    assert agent.perform("monitor", late).rc is Ocf.OK, "a slow API server has left the row too little time"
+    wait_until(lambda: agent.perform("monitor", ctx).rc is not Ocf.OK)
     result = agent.perform("monitor", ctx)
     assert result.rc is Ocf.ERR_GENERIC
     assert "answers, but its disk does not: no write has come back within" in result.reason
