@@ -150,8 +150,11 @@ def _before_stop(resource: str) -> str:
 
 
 def stop_begun(state: NodeState, pending: Result) -> NodeState:
-    """A node's state with a stop under way. What was on record stays beside it, for `forget_pending`."""
+    """A node's state with a stop under way. What was on record stays beside it, for `forget_pending`. What has not
+    come to the end of its start is `outdated`: should the stop be taken back, it must not count as started."""
     last = f"{pending.resource}_last_0"
+    if any(is_being_started(entry) for entry in state.resources if entry.id == pending.resource):
+        state = outdated(state, pending.resource)
 
     def begun(entry: ResourceHistory) -> ResourceHistory:
         settled = (op for op in entry.ops if op.op_status != PENDING)

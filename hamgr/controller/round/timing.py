@@ -11,7 +11,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import runs_well
-from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, called_off, without_past_failures
+from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, without_past_failures
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
     holds_up_others,
@@ -21,6 +21,7 @@ from hamgr.controller.transition.busy_replicas import (
     past,
     stops_of_replicas,
 )
+from hamgr.controller.transition.calling_off import called_off
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.disk_order import extra_edges, holds_disk
 from hamgr.controller.transition.graph import walkable
@@ -44,6 +45,7 @@ class Timing:
         self._transitions = parts.transitions
         self._refusals = refusals
         self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
+        self._started_by: dict[tuple[str, str], object] = {}  # the same, of starts: `_orders` when they were decided
 
     def question(self) -> Cib:
         """What the scheduler is asked about: the records, with what is under way as it will turn out."""
@@ -74,18 +76,35 @@ class Timing:
             walked = self._promotions_first(transition)
             soon = {action.id for action in transition.actions} - {action.id for action in walked.actions}
             then = "the promotion comes before what else is to be done" if soon else ""
-        passed += called_off(transition, self._transitions.left_operations)
+        passed += self._called_off(transition)
         awaited = (each for each in self._transitions.left_operations if each not in passed)
         busy = busy_with(awaited, fenced, self._states(), configured)
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
 
     def note_begun(self, transition: Transition) -> None:
-        """Which of its stops are those of replicas: once the master is demoted, the records do not tell."""
+        """Which of its stops are those of replicas: once the master is demoted, the records do not tell. And by
+        which orders its starts are made."""
+        under_way = {(action.entry, action.node) for action in self._transitions.left_operations}
+        self._started_by = {where: orders for where, orders in self._started_by.items() if where in under_way}
+        self._started_by |= {(a.entry, a.node): self._orders() for a in transition.actions if a.task == "start"}
         stopped = {base_of(action.resource) for action in transition.actions if action.task == "stop"}
         sets = {name: self._parts.peers.of(name) for name in stopped if self._cluster.configured.unique.get(name)}
         self._stops_of_replicas &= {(action.resource, action.node) for action in self._transitions.left_operations}
         self._stops_of_replicas |= stops_of_replicas(transition, sets)
+
+    def _orders(self) -> object:
+        return self._cluster.configuration, self._cluster_state.overrides
+
+    def _called_off(self, transition: Transition) -> list[GraphAction]:
+        def is_ordered(start: GraphAction) -> bool:
+            is_restarted = history.is_outdated(self._cluster_state.state(start.node), start.entry)
+            return is_restarted or self._started_by.get((start.entry, start.node)) != self._orders()
+
+        if not (operations := self._transitions.left_operations):
+            return []
+        known = transition, operations, self._cluster.configured.cib, self._states()
+        return called_off(*known, is_ordered=is_ordered, force_restart=self._parts.agents.force_restart)
 
     def _of_replicas(self) -> list[GraphAction]:
         return of_replicas(self._transitions.left_operations, self._stops_of_replicas, self._cluster.configured)

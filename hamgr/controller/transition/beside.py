@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from hamgr.cib import history
-from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, NodeState, ResourceHistory
 from hamgr.cib.records import replace
 from hamgr.controller.transition.disk_order import Disks, uses_of
@@ -68,7 +68,9 @@ def without_past_failures(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
 
     def settled(entry: ResourceHistory, task: str | None) -> ResourceHistory:
         if task == "start":
-            return replace(entry, ops=tuple(op for op in entry.ops if op.op_status == history.PENDING))
+            # Without a date: after failure-timeout the scheduler would take a start that lasts for none at all.
+            pending = (replace(op, last_rc_change=0) for op in entry.ops if op.op_status == history.PENDING)
+            return replace(entry, ops=tuple(pending))
         if task and entry.started is not None and not entry.started.has_failed:
             return replace(entry, ops=tuple(op for op in entry.ops if not op.is_last_failure))
         return entry
@@ -78,16 +80,6 @@ def without_past_failures(cib: Cib, operations: Iterable[GraphAction]) -> Cib:
         for state in cib.node_states
     )
     return replace(cib, node_states=tuple(states))
-
-
-def called_off(transition: Transition, operations: Iterable[GraphAction]) -> list[GraphAction]:
-    """The starts among operations under way whose instances the transition stops: it need not wait for them. A start
-    may wait for minutes, for a disk, an image, or what has failed meanwhile. For those of a set see `busy_replicas`."""
-    stopped = {
-        (action.entry, action.node) for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")
-    }
-    starts = (each for each in operations if each.task == "start" and number_of(each.resource) is None)
-    return [each for each in starts if (each.entry, each.node) in stopped]
 
 
 def busy_with(
@@ -114,7 +106,7 @@ def busy_with(
     ordered = in_line_with(configured.cib, concerned, optional=True) if concerned else set()
     concerned |= in_line_with(configured.cib, concerned) if concerned else set()
     serving = ordered - concerned
-    serving -= in_line_with(configured.cib, _to_recover(states)) if serving else set()
+    serving -= in_line_with(configured.cib, to_recover(states)) if serving else set()
     # The scheduler knows no constraints of what is configured no more, so that here all of its group's count.
     orphans = (entry.started for entry in entries if entry.id not in configured.primitives)
     former = {base_of(each.group) for each in orphans if each is not None and each.group}
@@ -123,7 +115,7 @@ def busy_with(
     return Busy(adding, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
 
 
-def _to_recover(states: Iterable[NodeState]) -> set[str]:
+def to_recover(states: Iterable[NodeState]) -> set[str]:
     """What has failed, or is on a node that is gone, by configured ids."""
     return {
         base_of(entry.id)

@@ -510,3 +510,51 @@ def test_a_database_is_recovered_though_what_needs_it_is_still_starting() -> Non
     day.sick.add(("db", *day.where("db")))
     day.rest()
     assert (day.sick, len(day.where("app"))) == (set(), 1)
+
+
+def in_a_slow_start(*features: str) -> SetDay:
+    """The database has failed on n1, and so has its start there."""
+    day = SetDay(file_with("group", "location: {resource: a, node: n1, score: 1000}", *features))
+    day.rest()
+    day.sick.add(("db", "n1"))
+    day.fails = "start"
+    day.after("start db")
+    day.hold("start db")
+    assert day.slow_ops[0].node != "n1"
+    day.trace.clear()
+    return day
+
+
+def test_no_start_is_called_off_for_a_better_node() -> None:
+    """Or a crash recovery that takes longer than failure-timeout would never end."""
+    day = in_a_slow_start("timeout 30s")
+    for _ in range(20):
+        day.advance(5)
+        day.leave("event")
+        day.rest()
+    assert (day.trace, list(day.executor.busy())) == ([], day.slow_ops)
+    day.order("target-role", resource="a", role="Stopped")  # though it is older than failure-timeout
+    day.rest()
+    assert not day.executor.busy()
+
+
+def test_nor_for_a_parameter_that_can_be_reloaded() -> None:
+    day = day_with("group")
+    day.lose(*day.where("db"))
+    day.hold("start db")
+    day.trace.clear()
+    day.change("sql_timeout: 5s", "sql_timeout: 6s")
+    day.rest()
+    assert day.trace == []
+    day.change("statefulset/m", "statefulset/mended")
+    day.rest()
+    assert [step.partition("@")[0] for step in day.trace] == ["stop db", "start db", "start svc"]
+
+
+def test_a_start_that_was_called_off_does_not_count_as_done_under_the_next_leader() -> None:
+    day = in_a_slow_start()
+    day.order("target-role", resource="a", role="Stopped")
+    day.leave("leader in an operation")
+    day.order("target-role", resource="a", role="Started")
+    day.rest()
+    assert [step.partition("@")[0] for step in day.trace] == ["stop db", "start db", "start svc"]
