@@ -23,6 +23,7 @@ from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.machine import switches_off
 from hamgr.fencer.records import FenceRecord
+from hamgr.kube.errors import KubeError
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Kind, Obj
 from hamgr.store.errors import Deposed, StoreUnavailable
@@ -40,6 +41,8 @@ _GIVES_WAY_S = 3.0  # in which the others, who hear of a vacancy at once, have l
 _STANDS_BACK_S = 1.0  # until a blind daemon asks again whether another one sees
 _STAYS_S = 600.0  # for which a leader does not offer its place again when nobody has taken it
 _REST_S = 10.0  # for which nothing has happened before the leadership moves for its own good
+_ASK_S = 0.5
+_WITHOUT_WITNESS = 1.5  # times api-stale, until a blind leader gives way to daemons whose heartbeats it misses
 
 log = structlog.get_logger(__name__)
 
@@ -168,7 +171,7 @@ class Controller:
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
             self._busy_at = self._deps.clock()
             others = self._others()
-            if self._are_freer(others) and not self._misses_one_of(others):
+            if self._are_freer(others) and not self._misses_one_of(others) and self._api_answers():
                 session.say_why_it_ends("less depends on another node, which had better lead")
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
@@ -218,16 +221,28 @@ class Controller:
     def _settled(self) -> bool:
         return self._deps.clock() - self._whole_since >= self._settings.settle_s
 
-    def _blind(self) -> bool:
+    def _blind(self, times: float = 1.0) -> bool:
         cache = self._deps.cache
-        return cache is not None and cache.staleness_s() > self._settings.api_stale_s
+        return cache is not None and cache.staleness_s() > times * self._settings.api_stale_s
+
+    def _api_answers(self) -> bool:
+        """Just now: who is elected in an outage cannot even look after the sets."""
+        try:
+            if (kube := self._deps.executor_deps.kube) is not None:
+                kube.ready(_ASK_S)
+        except KubeError:
+            return False
+        return True
 
     def _others_see(self) -> bool:
         """Whether another daemon sees the API server that we do not. While it is away for everybody, whoever leads goes
         on leading, and has time to see it again afterwards, as the others do."""
         now = self._deps.clock()
-        if not self._seeing(self._others()):
+        seeing = self._seeing(self._others())
+        if not seeing:
             self._away_for_all_at = now
+        elif all(self._misses_one_of({node}) for node in seeing) and not self._blind(_WITHOUT_WITNESS):
+            return False  # a host that has crashed says nothing any more; the end of its lease tells
         return now - self._away_for_all_at > self._settings.api_stale_s
 
     def _seeing(self, nodes: set[str], *, with_kubelet: bool = False) -> set[str]:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import MagicMock
 
 import pytest
 from fixtures.etcd import EtcdServer
@@ -22,6 +23,7 @@ from hamgr.controller.status.draft import Draft
 from hamgr.executor.executor import Executor, ExecutorDeps
 from hamgr.executor.operations import Op
 from hamgr.executor.registry import Registry
+from hamgr.kube.errors import Unavailable
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
 from hamgr.kube.services import SERVICE_NAME
@@ -198,6 +200,38 @@ def test_no_place_is_offered_while_a_host_may_have_crashed(
     assert "handing_over" not in [event["code"] for _, event in read_events(store)]
     missed.clear()
     wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
+
+
+def test_nor_in_the_first_moment_of_an_outage(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The next leader could not have read the passwords of the sets."""
+    monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
+    monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
+    store.transact(puts={"members/n2": {"node": "n2"}})
+    asked = []
+
+    def ready(_timeout_s: float) -> None:
+        asked.append(1)
+        if len(asked) < 3:
+            raise Unavailable(0, "Unreachable", "connection refused")
+
+    kube = MagicMock(ready=ready)
+    monkeypatch.setattr("hamgr.controller.background.Background.begin", lambda *_: None)
+    run(cache=CacheWithInstance(), executor_deps=ExecutorDeps(kube=kube))
+    wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
+    assert len(asked) >= 3
+
+
+def test_a_blind_leader_does_not_give_way_to_a_host_that_has_just_crashed(run: Any, store: Store) -> None:
+    """That one has had no time to say that it is blind as well. But one that is cut off from us may see."""
+    cache, blind_s = BlindCache(), [11.0]
+    cache.staleness_s = lambda _kind=None: blind_s[0]  # type: ignore[method-assign]
+    running = run(cache=cache, notice=SimpleNamespace(suspects=lambda _node: True))
+    wait_until(lambda: running.leads)
+    store.transact(puts={"members/n2": {"node": "n2"}})
+    running.let_pass(10)
+    assert running.leads
+    blind_s[0] = 16.0
+    wait_until(lambda: not running.leads)
 
 
 def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> None:
