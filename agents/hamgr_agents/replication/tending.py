@@ -58,6 +58,9 @@ _REACHED_S = 60.0
 """How often it goes on record how far a set has come."""
 _SILENT_S = 1.5
 """Six heartbeats. After slave_net_timeout the replica would connect anew by itself."""
+_LAGS_S = 5.0
+"""For how long a lag counts after it was seen: a replica that is catching up says 0 whenever it has applied all that
+it has received so far."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -621,8 +624,10 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         broken = now.code == _NOT_SENT
         return State(told, told if stale or broken else "yes", fit=group.me in record.armed, broken=broken)
     behind = seen.behind_s()
-    if behind > group.terms.lag_s:
-        return State(f"{_rounded(behind)} s behind", f"it is {_rounded(behind)} s behind")
+    if lag := since.lately(
+        f"{name} lags", f"{_rounded(behind)} s behind" if behind > group.terms.lag_s else "", _LAGS_S
+    ):
+        return State(lag, f"it is {lag}")
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)
 
 

@@ -1001,7 +1001,10 @@ def test_writes_do_not_wait_for_a_replica_whose_pod_is_deleted(
     assert (made.look(0).waits, not made.record.alone) == (waits, waits)
 
 
-def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(databases: Databases) -> None:
+def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(
+    databases: Databases, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hamgr_agents.replication.tending._LAGS_S", 200)
     made = started(databases, 2)
     made.terms, (master, replica) = replace(made.terms, lag_s=1), made.databases
     check_successor(made.group(0), 1)
@@ -1011,7 +1014,10 @@ def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(d
         wait_until(lambda: "behind" in made.tend(1).reads)
         with pytest.raises(Refused, match="db:1 cannot take over: it is more than 1 s behind"):
             check_successor(made.group(0), 1)
-    wait_until(lambda: made.tend(1).reads == "yes" and replica.ids() == {1})
+    wait_until(lambda: replica.ids() == {1} and not made.look(1).behind_s())
+    assert "behind" in made.tend(1).reads, "one look says little of a replica that is catching up"
+    made.since = type(made.since)()
+    assert made.tend(1).reads == "yes"
     replica.sql("INSERT INTO app.t VALUES (-1, 1)")
     with pytest.raises(Refused, match="transactions of its own"):
         check_successor(made.group(0), 1)
