@@ -1,5 +1,5 @@
 # What the account of hamgrd may create, beyond RBAC, which knows no conditions: a stolen token makes no privileged pod.
-# An example: adapt the namespaces. Written by the API's documentation and not tried on a real API server.
+# An example: adapt the namespaces. Tried on Kubernetes 1.34. It is no Pod Security level: a hostPort, say, passes.
 # Needs Kubernetes 1.30 or later. First have it only warn (validationActions: [Warn, Audit]), then deny.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -686,6 +686,7 @@ class PodAgent(Agent):
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 told_at.setdefault(uid_of(pod), ctx.clock())
                 why = f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
+                why += "" if has_run(pod) else ", as it does not while it pulls an image for it"
                 is_excused = may_be_late(ctx, pod)
                 return Due(f"{why}; the API server was away", self.recheck_s, outside=True) if is_excused else why
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):

@@ -62,16 +62,16 @@ def is_listed(image: str, node: Mapping[str, Any]) -> bool:
     return (wanted if head else f"library/{wanted}") in {name.partition("/")[2] for name in listed}
 
 
-def puller(pull: Pull, pod: Mapping[str, Any], cluster: str) -> Obj:
+def puller(pull: Pull, pod: Mapping[str, Any], cluster: str, *, small: bool = True) -> Obj:
     """A pod that pulls an image of this one, with its credentials, and is admitted where that is. It has no volume and
-    no token, and runs `true`, which the image need not have."""
+    no token, and runs `true`, which the image need not have. small: else it asks for as much as that container."""
     (container, *_) = (each for each in _pulling(pod) if each["image"] == pull.image)
     own = {
         "name": _CONTAINER,
         "image": pull.image,
         "imagePullPolicy": "IfNotPresent",
         "command": ["true"],
-        "resources": {"requests": _LITTLE, "limits": _LITTLE},
+        "resources": {"requests": _LITTLE, "limits": _LITTLE} if small else container.get("resources") or {},
         **{key: container[key] for key in ("securityContext",) if key in container},
     }
     return {

@@ -17,17 +17,18 @@ import structlog
 
 from hamgr.api.status import Finding
 from hamgr.kube.cache import Cache
-from hamgr.kube.errors import AlreadyExists, Conflict, KubeError, Unavailable
+from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import LABEL_PULLS_FOR, Pull, has_pulled, is_listed, puller, pulls_for, why_not_pulled
-from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, name_of, namespace_of
-from hamgr.kube.pods import delete_gracefully, has_ended
+from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.pods import delete_gracefully, has_ended, node_of
 
 _LOOK_S = 3.0
 _LISTED_S = 600.0  # until a Node is read again: a kubelet that is short of space removes images that nothing uses
 _PULLED_S = 3600.0  # a node with many larger images never lists it
 _AGAIN_S = 60.0  # after a refusal
 _SLOW_S = 120.0  # a pull that takes longer is told of
+_ENDS_S = 30.0  # so is a deleted pod that is still there
 
 log = structlog.get_logger(__name__)
 
@@ -45,7 +46,9 @@ class Images:
         self._next_at = -inf
         self._due_at: dict[Pull, float] = {}  # when it is looked for again
         self._began_at: dict[Pull, float] = {}  # of those whose pod is there
+        self._ending_since: dict[str, float] = {}  # by UID, of pods that were deleted
         self._lock = threading.Lock()
+        self._endless: list[Finding] = []
         self._troubles: dict[Pull, Finding] = {}
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="images")
 
@@ -61,7 +64,7 @@ class Images:
     def findings(self) -> Iterator[Finding]:
         """For the status: the standbys whose image does not come."""
         with self._lock:
-            return iter([self._troubles[pull] for pull in sorted(self._troubles)])
+            return iter([self._troubles[pull] for pull in sorted(self._troubles)] + self._endless)
 
     def close(self) -> None:
         """End it; the next leader finds the pods."""
@@ -78,6 +81,7 @@ class Images:
     def see_to(self, kube: Kube, cache: Cache, wanted: Mapping[Pull, Obj]) -> None:
         """One step for each. wanted: with a pod that needs it."""
         pods = {(namespace_of(p), name_of(p)): p for p in cache.list(POD, labels={LABEL_PULLS_FOR: self._cluster})}
+        self._note_endless([pod for pod in pods.values() if node_of(pod) in {pull.node for pull in wanted}])
         read_node = once(lambda name: kube.get(NODE.path(name)))  # the cache keeps no images
         self._due_at = {pull: at for pull, at in self._due_at.items() if pull in wanted}
         self._began_at = {pull: at for pull, at in self._began_at.items() if pull in wanted}
@@ -99,13 +103,30 @@ class Images:
             with suppress(KubeError):
                 delete_gracefully(kube, pod)
 
+    def _note_endless(self, pods: Iterable[Obj]) -> None:
+        """A kubelet gives up no pull when its pod is deleted, and begins no other one meanwhile."""
+        now, ending = self._clock(), {uid_of(pod): pod for pod in pods if is_terminating(pod)}
+        self._ending_since = {uid: self._ending_since.get(uid, now) for uid in ending}
+        found = []
+        for pod in (pod for uid, pod in ending.items() if now - self._ending_since[uid] >= _ENDS_S):
+            text = (
+                f"pod {name_of(pod)} does not end: the kubelet of {node_of(pod)} seems to hang in its pull, so a "
+                "failover would wait for any other image. See to the registry, or restart the container runtime there"
+            )
+            found.append(Finding("pull-hangs", text, node=node_of(pod)))
+        with self._lock:
+            self._endless = found
+
     def _begin(self, kube: Kube, pull: Pull, standby: Obj, node: Obj) -> None:
         if is_listed(pull.image, node):
             self._later(pull, _LISTED_S)
             self._tell(pull, standby, "")
             return
         log.info("pulling", image=pull.image, node=pull.node)
-        kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster))
+        try:
+            kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster))
+        except Forbidden:  # a LimitRange may have a minimum
+            kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster, small=False))
         self._later(pull, _AGAIN_S)  # should somebody delete it
 
     def _follow(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj) -> None:

@@ -222,7 +222,7 @@ class Parking:
         self._under_way_since = -inf
         self._successors: dict[_Question, tuple[Cib, _Answer]] = {}
         self._asked_at = -inf  # since when these answers were gathered
-        self._replaced_at: dict[str, float] = {}  # resource: when a useless standby of it was last sent away
+        self._replaced: dict[str, tuple[float, str]] = {}  # resource: when a standby last went, for which template
         self._cleared = 0  # the number of the last transition whose way was cleared
 
     def standby_of(self, resource: str) -> str:
@@ -437,11 +437,13 @@ class Parking:
         for the disk already, or whose workload lends another template by now."""
         source = source_of(primitive)
         workload = None if source is None else self._workloads().get(source)
-        is_outdated = workload is not None and annotations_of(pod).get(ANNOTATION_LENT) != lent_template(workload)
+        lent = "" if workload is None else lent_template(workload)
+        is_outdated = workload is not None and annotations_of(pod).get(ANNOTATION_LENT) != lent
         is_useless = is_outdated or has_ended(pod) or _is_refused_its_disk(pod, cache)
-        if not is_useless or self._clock() < self._replaced_at.get(primitive.id, -inf) + _REPLACE_S:
+        last_at, last_lent = self._replaced.get(primitive.id, (-inf, lent))
+        if not is_useless or (self._clock() < last_at + _REPLACE_S and lent == last_lent):
             return False
-        self._replaced_at[primitive.id] = self._clock()
+        self._replaced[primitive.id] = self._clock(), lent
         return True
 
     def _answer_for(self, resource: str, node: str, *, ruled: bool) -> _Answer:

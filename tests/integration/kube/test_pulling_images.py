@@ -25,14 +25,15 @@ class Leader:
         self.kube, self.cache, self.now = kube, cache, 0.0
         self.images = Images(kube, cache, "test", lambda: self.now)
 
-    def look(self, *resources: str, after_s: float = 0.0) -> list[Obj]:
-        """For the standbys of these. The pods that pull after that; those that were told to end are gone."""
+    def look(self, *resources: str, after_s: float = 0.0, hangs: bool = False) -> list[Obj]:
+        """For the standbys of these. The pods that pull after that; those that were told to end are gone, unless the
+        kubelet hangs."""
         self.now += after_s
         listed = [pod["metadata"]["resourceVersion"] for pod in self.kube.list(PODS).items]
         wait_until(lambda: [pod["metadata"]["resourceVersion"] for pod in self.cache.list(POD)] == listed)
         parked = [self.kube.get(f"{PODS}/{resource}-n2") for resource in resources]
         self.images.see_to(self.kube, self.cache, {pull: pod for pod in parked for pull in pulls_for(pod)})
-        for pod in filter(is_terminating, self.kube.list(PODS).items):
+        for pod in () if hangs else filter(is_terminating, self.kube.list(PODS).items):
             self.kube.delete(f"{PODS}/{name_of(pod)}", uid=uid_of(pod), grace=0)
         return self.kube.list(PODS, label_selector=LABEL_PULLS_FOR).items
 
@@ -103,6 +104,29 @@ def test_a_pod_that_its_kubelet_refuses_is_made_again_after_a_while(leader: Lead
     assert [leader.look("a"), leader.look("a")] == [[], []]
     assert leader.told().endswith("resource: pods")
     assert leader.look("a", after_s=61)
+
+
+def test_a_pull_that_outlasts_its_pod_is_told(leader: Leader) -> None:
+    (pod,) = leader.look("a")
+    leader.kube.delete(f"{PODS}/{name_of(pod)}", uid=uid_of(pod), grace=1)
+    leader.look("a", hangs=True)
+    assert not leader.told()
+    leader.look("a", after_s=31, hangs=True)
+    assert f"pod {name_of(pod)} does not end" in leader.told()
+
+
+def test_where_a_small_pod_is_refused_it_is_as_large_as_the_standby(
+    leader: Leader, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    post = leader.kube.post
+
+    def limited(path: str, pod: Obj) -> Obj:
+        if pod["spec"]["containers"][0]["resources"].get("requests", {}).get("cpu") == "10m":
+            raise Forbidden(403, "Forbidden", "minimum cpu usage per Container is 50m")
+        return post(path, pod)
+
+    monkeypatch.setattr(leader.kube, "post", limited)
+    assert (len(leader.look("a")), leader.told()) == (1, "")
 
 
 def test_a_quota_is_told(leader: Leader, monkeypatch: pytest.MonkeyPatch) -> None:

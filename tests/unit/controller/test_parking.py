@@ -314,6 +314,10 @@ def test_a_standby_that_is_of_no_use_is_replaced_once_a_minute(why: str, monkeyp
         parking.advance()
         world.time += 10
     assert [(op.task, op.node) for op in world.executor.in_flight] == ([("park", "n2")] * 2 if why else [])
+    world.executor.in_flight.clear()
+    workload["spec"]["template"]["spec"]["containers"][0]["image"] = "db:mended"
+    parking.advance()
+    assert world.executor.in_flight, "at once for another template"
 
 
 def test_a_busy_leader_does_not_park() -> None:
