@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import json
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 from math import inf
 from typing import Any
 
-from hamgr.kube.objects import LEASE, Kind, Obj, name_of, namespace_of
+from hamgr.kube.objects import LEASE, Kind, Obj, annotations_of, name_of, namespace_of
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 CLOUD_SHUTDOWN = "node.cloudprovider.kubernetes.io/shutdown"
+CSI_NODE_IDS = "csi.volume.kubernetes.io/nodeid"
+"""By this annotation a kubelet names the CSI drivers that have registered with it (pkg/volume/csi/nodeinfomanager)."""
 
 _JOINING_S = 60.0  # from a Node's creation until it is Ready, which needs its network plugin
 
@@ -26,6 +29,19 @@ def ready(node: Mapping[str, Any]) -> bool | None:
     """The Ready condition: True, False, None when Unknown or never reported."""
     status = condition(node, "Ready").get("status")
     return {"True": True, "False": False}.get(str(status))
+
+
+def lacking_drivers(node: Mapping[str, Any], nodes: Iterable[Mapping[str, Any]]) -> set[str]:
+    """The CSI drivers that one of these nodes names, and this one does not: no disk of theirs is mounted there."""
+    return set().union(*map(drivers_of, nodes)) - drivers_of(node)
+
+
+def drivers_of(node: Mapping[str, Any]) -> set[str]:
+    """The CSI drivers that a node names."""
+    try:
+        return set(json.loads(annotations_of(node)[CSI_NODE_IDS]).keys())
+    except (KeyError, ValueError, AttributeError):
+        return set()
 
 
 def back_at(node: Mapping[str, Any]) -> float | None:

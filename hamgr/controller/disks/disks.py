@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Any
 
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
+from hamgr.cib.records import replace
 from hamgr.controller.disks import findings
 from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.findings import Sharing
@@ -15,10 +17,11 @@ from hamgr.controller.disks.workloads import Source, Workloads
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import SHARED, NodeRule
+from hamgr.controller.placement.node_constraints import NO_DRIVER, SHARED, NodeRule
 from hamgr.controller.transition.disk_order import disks_of, holds_disk, uses_of
 from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.cache import Cache
+from hamgr.kube.nodes import lacking_drivers
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
 from hamgr.scheduler.unpack.status import unpack
 
@@ -63,6 +66,22 @@ class Disks:
         """That what would write to a disk beside another resource is started nowhere."""
         shared = (NodeRule(SHARED, name, "", found.why) for found in self.shared(cib) for name in found.others)
         return (*shared, *kept_disks(cib, int(self._now())))
+
+    def without_driver(self, cib: Cib, nodes: Mapping[str, Mapping[str, Any]]) -> Iterator[NodeRule]:
+        """That nothing is started on one of these Nodes which lacks the CSI driver of its disk."""
+        lacking = {name: found for name, node in nodes.items() if (found := lacking_drivers(node, nodes.values()))}
+        if self._cache is None or not lacking:
+            return
+        known, agents = self._workloads.known(), self._cluster.agents
+        pvs = {claim: pv or {} for claim, (_, pv) in self.of(cib, self._cache).items()}
+        for top in cib.resources:
+            own = (
+                claim for one in primitives(replace(cib, resources=(top,))) for claim in claims_used(one, known, agents)
+            )
+            drivers = {((pvs[claim].get("spec") or {}).get("csi") or {}).get("driver") for claim in own}
+            for node in sorted(lacking):
+                if missing := lacking[node] & drivers:
+                    yield NodeRule(NO_DRIVER, top.id, node, f"node {node} lacks the CSI driver {min(missing)}")
 
     def shared(self, cib: Cib) -> list[Sharing]:
         """The disks that several resources would write to."""

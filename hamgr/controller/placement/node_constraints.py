@@ -1,7 +1,7 @@
 """Where resources are not started for the time being: what the leader has seen in Kubernetes, as locations of its own.
 
-A resource that waits for an object is started nowhere before that is there; a cordoned node, or one whose kubelet
-does not work, is not started on while another can. They are recorded, so that the next leader and
+A resource that waits for an object is started nowhere before that is there; a cordoned node, or one that lacks its
+CSI driver or a kubelet that works, is not started on while another can. They are recorded, so that the next leader and
 `hamgr simulate --live` see the same, and they hold for starts alone: an instance that runs well stays where it is.
 Only the promoted role leaves a cordoned node, which is how `kubectl drain` begins. Pure.
 """
@@ -31,10 +31,11 @@ SHARED = "shared"  # its disk is another resource's
 CORDONED = "cordoned"
 TAINTED = "tainted"
 ABSENT = "absent"
+NO_DRIVER = "no-driver"
 NO_KUBELET = "no-kubelet"
 BEING_FENCED = "being-fenced"
 CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
-_KEPT_OFF = (CORDONED, TAINTED, ABSENT)
+_KEPT_OFF = (CORDONED, TAINTED, ABSENT, NO_DRIVER)
 _LAST_RESORT = (NO_KUBELET, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order

@@ -20,6 +20,7 @@ from hamgr.controller.placement.node_constraints import (
     while_another_can,
 )
 from hamgr.controller.placement.spread import with_closed_nodes
+from hamgr.kube.nodes import drivers_of
 from hamgr.scheduler import schedule
 
 
@@ -40,17 +41,23 @@ class StartRules:
         self._waiting = waiting
         self._disks = disks
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
+        self._drivers: object = None
         self._no_kubelet: set[str] = set()
 
     def look_at_nodes(self) -> None:
         """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
-        kubelet has ceased to work, or works again."""
-        seen = {name: (obj.get("spec") or {}) for name, obj in self._node_objects().items()}
+        kubelet or a CSI driver has ceased to work, or works again."""
+        nodes = self._node_objects()
+        seen = {name: (obj.get("spec") or {}) for name, obj in nodes.items()}
         kept_off = {name: (bool(spec.get("unschedulable")), spec.get("taints")) for name, spec in seen.items()}
         if self._kept_off is not None and kept_off != self._kept_off:
             why = "nodes were cordoned, tainted or deleted in Kubernetes, or are not any more"
             self._transitions.reschedule(why)
         self._kept_off = kept_off
+        drivers = {name: drivers_of(obj) for name, obj in nodes.items()}
+        if self._drivers is not None and drivers != self._drivers:
+            self._transitions.ask_again("the CSI drivers on the nodes have changed")
+        self._drivers = drivers
         no_kubelet = self._without_kubelet()
         for node in sorted(no_kubelet ^ self._no_kubelet):
             if self._is_up(node):  # else what has become of the node is the news
@@ -62,6 +69,7 @@ class StartRules:
         """Put on record where resources are not started for the time being."""
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
+        kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
         kept_off += kubelet_rules(cib, self._without_kubelet())
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))

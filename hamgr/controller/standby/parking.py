@@ -45,7 +45,7 @@ from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import UnknownAgent
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
-from hamgr.kube.nodes import back_at
+from hamgr.kube.nodes import back_at, lacking_drivers
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_PARKED,
@@ -134,14 +134,23 @@ def _unless_it_fails(cib: Cib, node: str, now: datetime, full: Collection[str]) 
 
 
 def is_warm(pod: Mapping[str, Any], cache: Cache, host: HostView) -> bool:
-    """Whether a parked pod would start as soon as its disk is attached: its kubelet works, has reported the disk in
-    use, and has nothing left of an earlier mount. host: how its node's machine is."""
+    """Whether a parked pod would start as soon as its disk is attached: its kubelet works, has the driver, has
+    reported the disk in use, and has nothing left of an earlier mount. host: how its node's machine is."""
     node = cache.get(NODE, node_of(pod))
-    if node is None or is_terminating(pod) or has_ended(pod) or host.kubelet:
+    if node is None or is_terminating(pod) or has_ended(pod) or host.kubelet or _lacking_driver(pod, cache):
         return False
     reported = in_use(node)
     disks = list(_disks(pod, cache))
     return all(disk is not None and disk.unique_name in reported and host.may_mount(disk) for disk in disks)
+
+
+def _lacking_driver(pod: Mapping[str, Any], cache: Cache) -> str:
+    """Of a disk of the pod, which its node lacks and the node that has the disk names; empty: none."""
+    for disk in filter(None, _disks(pod, cache)):
+        holders = (cache.get(NODE, attachment_of(va).node) or {} for va in cache.indexed(VOLUME_ATTACHMENT, disk.pv))
+        if disk.driver in lacking_drivers(cache.get(NODE, node_of(pod)) or {}, holders):
+            return disk.driver
+    return ""
 
 
 def to_stay(wanted: str, warm: Sequence[str], warming: Sequence[str], *, able: bool) -> set[str]:
@@ -264,8 +273,12 @@ class Parking:
                 self._refusals[result.op.name] = result
 
     def refusals(self) -> dict[str, str]:
-        """Of each resource, why no pod of it was parked where one is `wanted`, if its agent has said so."""
-        return {name: said.reason for name, said in self._refusals.items() if self._wanted.get(name) == said.op.node}
+        """Of each resource, why it has no warm pod where one is `wanted`, as far as that is known."""
+        told = {name: said.reason for name, said in self._refusals.items() if self._wanted.get(name) == said.op.node}
+        for pod in self.parked():
+            if self._cache is not None and (driver := _lacking_driver(pod, self._cache)):
+                told[instance_of(pod)] = f"{node_of(pod)} lacks the CSI driver {driver}, so it would fail there"
+        return told
 
     def findings(self) -> Iterator[Finding]:
         """For the status: the nodes that have no room for the standbys that belong there."""

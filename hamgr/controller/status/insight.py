@@ -27,7 +27,7 @@ class Insight:
     a pod of it should be parked and is not warm. waiting: by primitive, what is missing outside for its start. held_up:
     by primitive, the action that is held up and keeps it from starting. refused: by primitive, why its promotion was.
     constraints: those in force. unprobed: what ran until its history was dropped, by `hamgr refresh` say.
-    not_parked: by primitive, why its agent has parked no pod.
+    not_parked: by primitive, why it has no warm pod, where that is known.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)

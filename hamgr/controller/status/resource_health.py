@@ -209,7 +209,7 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
     if leaf.id in insight.unwarmed and not _is_stranded(leaf, insight):
         node = insight.unwarmed[leaf.id]
         why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may tell why"
-        text = f"{leaf.id} has no warm pod on {node}, so a failover takes up to 10 s longer: {why}"
+        text = f"{leaf.id} has no warm pod on {node}, so a failover takes longer, by up to 10 s as a rule: {why}"
         yield Lasting(Finding("standby-not-warm", text, resource=leaf.id, node=node), after_s=PARKING_S)
 
 

@@ -14,6 +14,7 @@ from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import NODE, POD, PV, PVC
 from hamgr.store.requests import Request
 from hamgr.store.values import Json
@@ -332,3 +333,19 @@ resources:
     handlers = RequestHandlers(world.parts, world.leader, None, None)
     with pytest.raises(Refusal, match=r"an instance of set would be down .* keeps disk:1"):
         handlers.carry_out(Request("1", "restart", {"resource": "set"}, "me", 0.0))
+
+
+@pytest.mark.parametrize(("having", "then"), [("n1 n3", "n3"), ("n1 n2", "n2"), ("n1", "n2"), ("", "n2")])
+def test_a_node_without_the_disks_driver_is_passed_over_while_another_has_it(having: str, then: str) -> None:
+    objects = Objects()
+    world = World.at_rest(FILE + "  - location: {resource: database, node: n2, score: 20}\n", cache=objects)
+
+    def node(name: str) -> dict[str, Any]:
+        named = '{"d": "id", "other": "id"}' if name in having else '{"other": "id"}'
+        return {"metadata": {"name": name, "annotations": {CSI_NODE_IDS: named}}}
+
+    world.observations.node_object = node  # type: ignore[method-assign,assignment]
+    world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
+    world.transitions.reschedule("standby")
+    world.settle()
+    assert world.where("db") == [then]

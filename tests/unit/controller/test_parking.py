@@ -23,6 +23,7 @@ from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.kube.host import HostView
+from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
 from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
@@ -88,6 +89,11 @@ class Pods:
             source = {"csi": csi} if drivers[claim] else {"nfs": {}}
             return {"metadata": {"name": name}, "spec": {**source, "accessModes": self.modes}}
         return None
+
+    def indexed(self, _kind: object, _pv: str) -> list[Any]:
+        """The attachments of a disk: to the node of the active pod."""
+        active = (node for node, parked in self.nodes.items() if not parked)
+        return [{"metadata": {"name": node, "uid": "u"}, "spec": {"nodeName": node}} for node in active]
 
     def list(self, kind: object, namespace: object = None, labels: Mapping[str, str] | None = None) -> list[Any]:
         del namespace
@@ -974,6 +980,27 @@ def test_the_status_says_why_none_was_parked() -> None:
     desk = Desk(world)
     desk.unwarmed, desk.not_parked = parking.wanted(), parking.refusals()
     (text,) = (each.text for each in desk.look(after_s=26).findings if each.code == "standby-not-warm")
-    assert text == "db has no warm pod on n2, so a failover takes up to 10 s longer: exceeded quota"
+    assert text == "db has no warm pod on n2, so a failover takes longer, by up to 10 s as a rule: exceeded quota"
     parking.note_result(OpResult(op, Ocf.OK, ExecStatus.DONE))
     assert not parking.refusals()
+
+
+def test_a_standby_on_a_node_without_the_driver_is_not_warm() -> None:
+    """Its kubelet reports the disk all the same."""
+
+    class WithDrivers(Pods):
+        having = ("n1", "n2")
+
+        def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
+            if kind is not NODE:
+                return super().get(kind, name, namespace)
+            named = {CSI_NODE_IDS: f'{{"{self.driver}": "{name}"}}'} if name in self.having else {}
+            in_use = [Volume("pv-data", self.driver, "disk-data").unique_name]
+            return {"metadata": {"annotations": named}, "status": {"volumesInUse": in_use}}
+
+    pods = WithDrivers(n1=False, n2=True)
+    parking = parking_of(at_rest("n3"), pods)
+    assert (parking.standby_of("db"), parking.refusals()) == ("n2", {})
+    pods.having = ("n1",)
+    assert not parking.standby_of("db")
+    assert "n2 lacks the CSI driver" in parking.refusals()["db"]
