@@ -68,17 +68,21 @@ class Disks:
         return (*shared, *kept_disks(cib, int(self._now())))
 
     def without_driver(self, cib: Cib, nodes: Mapping[str, Mapping[str, Any]]) -> Iterator[NodeRule]:
-        """That nothing is started on one of these Nodes which lacks the CSI driver of its disk."""
+        """That nothing is started on one of these Nodes which lacks the CSI driver of its disk.
+
+        Where a disk of that driver is in use, it is taken to be away for a moment: what serves there is not to be moved
+        for a small failure beside it, least of all while nothing can be unmounted.
+        """
         lacking = {name: found for name, node in nodes.items() if (found := lacking_drivers(node, nodes.values()))}
         if self._cache is None or not lacking:
             return
-        known, agents = self._workloads.known(), self._cluster.agents
-        pvs = {claim: pv or {} for claim, (_, pv) in self.of(cib, self._cache).items()}
+        known, agents, disks = self._workloads.known(), self._cluster.agents, self.of(cib, self._cache)
+        pvs = {claim: ((pv or {}).get("spec") or {}).get("csi") or {} for claim, (_, pv) in disks.items()}
+        needs = {one.id: {pvs[c].get("driver") for c in claims_used(one, known, agents)} for one in primitives(cib)}
+        for state in (each for each in cib.node_states if each.name in lacking):
+            lacking[state.name].difference_update(*(needs.get(e.id, ()) for e in state.resources if history.may_run(e)))
         for top in cib.resources:
-            own = (
-                claim for one in primitives(replace(cib, resources=(top,))) for claim in claims_used(one, known, agents)
-            )
-            drivers = {((pvs[claim].get("spec") or {}).get("csi") or {}).get("driver") for claim in own}
+            drivers = set().union(*(needs[one.id] for one in primitives(replace(cib, resources=(top,)))))
             for node in sorted(lacking):
                 if missing := lacking[node] & drivers:
                     yield NodeRule(NO_DRIVER, top.id, node, f"node {node} lacks the CSI driver {min(missing)}")

@@ -35,8 +35,8 @@ NO_DRIVER = "no-driver"
 NO_KUBELET = "no-kubelet"
 BEING_FENCED = "being-fenced"
 CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
-_KEPT_OFF = (CORDONED, TAINTED, ABSENT, NO_DRIVER)
-_LAST_RESORT = (NO_KUBELET, BEING_FENCED)
+_KEPT_OFF = (CORDONED, TAINTED, ABSENT)
+_LAST_RESORT = (NO_DRIVER, NO_KUBELET, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
@@ -175,7 +175,7 @@ def _written_tolerations(template: str) -> tuple[Any, ...]:
 
 def while_another_can(cib: Cib, rules: Sequence[NodeRule], now: datetime | int) -> tuple[NodeRule, ...]:
     """Of the rules those in force: a resource that could run nowhere else may use a cordoned node, and last of all
-    wait for a kubelet, or for the end of a fence. Asks the scheduler.
+    wait for a driver, a kubelet, or the end of a fence. Asks the scheduler.
 
     cib: without any of the rules.
     """

@@ -14,6 +14,7 @@ from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.ocf import Ocf
 from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import NODE, POD, PV, PVC
 from hamgr.store.requests import Request
@@ -349,3 +350,13 @@ def test_a_node_without_the_disks_driver_is_passed_over_while_another_has_it(hav
     world.transitions.reschedule("standby")
     world.settle()
     assert world.where("db") == [then]
+
+
+def test_a_driver_that_is_away_for_a_moment_moves_nothing_from_its_node() -> None:
+    world = World.at_rest(FILE, cache=Objects())
+    names = {name: {} if name == "n1" else {CSI_NODE_IDS: '{"d": "id"}'} for name in ("n1", "n2", "n3")}
+    world.observations.node_object = lambda name: {"metadata": {"annotations": names[name]}}  # type: ignore[method-assign,assignment]
+    (monitor,) = (op for op in world.executor.recurring() if op.name == "db")
+    world.report(monitor, Ocf.ERR_GENERIC)
+    world.settle()
+    assert (world.where("db"), world.cluster_state.rules) == (["n1"], ())
