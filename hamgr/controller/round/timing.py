@@ -45,7 +45,9 @@ class Timing:
         self._transitions = parts.transitions
         self._refusals = refusals
         self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
-        self._started_by: dict[tuple[str, str], object] = {}  # the same, of starts: `_orders` when they were decided
+        self._started_by: dict[
+            tuple[str, str], object
+        ] = {}  # the same, of starts: `_orders` when they were last wanted
 
     def question(self) -> Cib:
         """What the scheduler is asked about: the records, with what is under way as it will turn out."""
@@ -81,6 +83,11 @@ class Timing:
         busy = busy_with(awaited, fenced, self._states(), configured)
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
+
+    def note_answer(self, whole: Transition) -> None:
+        """What operators have ordered so far does not concern the starts under way that it leaves alone."""
+        stopped = {(action.entry, action.node) for action in whole.actions if action.task == "stop"}
+        self._started_by |= dict.fromkeys(self._started_by.keys() - stopped, self._orders())
 
     def note_begun(self, transition: Transition) -> None:
         """Which of its stops are those of replicas: once the master is demoted, the records do not tell. And by

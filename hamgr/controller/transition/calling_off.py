@@ -10,8 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 
 from hamgr.cib.digest import restart_digest
+from hamgr.cib.history import is_active
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState
+from hamgr.cib.records import replace
 from hamgr.controller.transition.beside import to_recover
 from hamgr.controller.transition.ties import in_line_with
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -31,10 +33,11 @@ def called_off(
     is_ordered: whether an operator has changed anything since that start began. force_restart: as in `Registry`.
     """
     planned = {(each.task, each.entry, each.node): each for each in transition.actions if each.kind == "rsc"}
+    failed = to_recover(replace(each, resources=tuple(filter(is_active, each.resources))) for each in states)
 
     def is_wanted(start: GraphAction) -> bool:
         own = base_of(start.resource)
-        if own in in_line_with(cib, to_recover(states) - {own}):
+        if own in in_line_with(cib, failed - {own}):
             return True
         again = planned.get(("start", start.entry, start.node))
         return is_ordered(start) and not (again is not None and _is_reload(start, again, force_restart))

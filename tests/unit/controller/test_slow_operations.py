@@ -538,6 +538,22 @@ def test_no_start_is_called_off_for_a_better_node() -> None:
     assert not day.executor.busy()
 
 
+def test_nor_after_an_order_about_something_else_or_for_a_failure_that_is_over() -> None:
+    day = SetDay(file_with("group", "app", "timeout 30s", "location: {resource: a, node: n1, score: 1000}"))
+    day.rest()
+    day.sick.add(("disk", "n1"))
+    day.hold("start disk", "n1")
+    day.executor.in_flight.remove(start := day.slow_ops[0])
+    day.leader.operation_ended(OpResult(start, Ocf.ERR_GENERIC, ExecStatus.DONE, started_at=day.time))
+    day.hold("start db")
+    day.order("target-role", resource="app", role="Stopped")
+    for _ in range(20):
+        day.rest()
+        day.advance(5)
+        day.leave("event")
+    assert list(day.executor.busy()) == day.slow_ops
+
+
 def test_nor_for_a_parameter_that_can_be_reloaded() -> None:
     day = day_with("group")
     day.lose(*day.where("db"))
