@@ -22,6 +22,21 @@ class Submit(Protocol):
     def __call__(self, question: Callable[[], T], /) -> Future[T]: ...
 
 
+class Ask(Protocol):
+    """Gives `question(*about, now)`, which is pure and takes long: `Answers.of`, or `at_once`."""
+
+    def __call__(self, question: Callable[..., T], /, *about: object) -> T: ...
+
+
+def at_once(now: datetime | int) -> Ask:
+    """For those who may wait for the answer. now: as the scheduler takes it."""
+
+    def ask(question: Callable[..., T], /, *about: object) -> T:
+        return question(*about, now)
+
+    return ask
+
+
 class Apart:
     """One thread that answers one question after another: two would not be faster."""
 

@@ -18,6 +18,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.apart import Ask
 from hamgr.controller.templates import spec_in
 from hamgr.controller.tree import is_unique, primitives, tree, values_of
 from hamgr.executor.ocf import RUNS
@@ -173,26 +174,26 @@ def _written_tolerations(template: str) -> tuple[Any, ...]:
     return tuple(listed_in(spec_in(template), "tolerations"))
 
 
-def while_another_can(cib: Cib, rules: Sequence[NodeRule], now: datetime | int) -> tuple[NodeRule, ...]:
+def while_another_can(cib: Cib, rules: Sequence[NodeRule], ask: Ask) -> tuple[NodeRule, ...]:
     """Of the rules those in force: a resource that could run nowhere else may use a cordoned node, and last of all
     wait for a driver, a kubelet, or the end of a fence. Asks the scheduler.
 
     cib: without any of the rules.
     """
-    left = _lifted(cib, rules, _KEPT_OFF, now)
-    return _lifted(cib, left, _SOFT, now) if any(rule.code in _LAST_RESORT for rule in left) else left
+    left = _lifted(cib, rules, _KEPT_OFF, ask)
+    return _lifted(cib, left, _SOFT, ask) if any(rule.code in _LAST_RESORT for rule in left) else left
 
 
-def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: datetime | int) -> tuple[NodeRule, ...]:
+def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], ask: Ask) -> tuple[NodeRule, ...]:
     """The rules without those of these codes that alone leave a resource without a node."""
     soft = {rule.resource for rule in rules if rule.code in codes}
     if not soft:
         return tuple(rules)
-    starved = soft & _without_node(located(cib, rules), now)
+    starved = soft & ask(_without_node, located(cib, rules))
     if not starved:
         return tuple(rules)
     fewer = tuple(rule for rule in rules if rule.code not in codes or rule.resource not in starved)
-    freed = starved - _without_node(located(cib, fewer), now)
+    freed = starved - ask(_without_node, located(cib, fewer))
     return tuple(rule for rule in rules if rule.code not in codes or rule.resource not in freed)
 
 

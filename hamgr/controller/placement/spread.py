@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from datetime import datetime
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
@@ -18,6 +19,7 @@ from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, NvSet, Primi
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
+from hamgr.controller.apart import Ask
 from hamgr.controller.placement.node_constraints import CLOSED, NodeRule, located
 from hamgr.controller.transition.ties import circular_preferences
 from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
@@ -68,7 +70,7 @@ def _spread(
 
 
 def with_closed_nodes(
-    cib: Cib, rules: Sequence[NodeRule], before: Sequence[NodeRule], now: int
+    cib: Cib, rules: Sequence[NodeRule], before: Sequence[NodeRule], now: int, ask: Ask
 ) -> tuple[NodeRule, ...]:
     """The rules, and one for each node that only seems to have room for an instance of a set: a location's rule, a
     colocation or failures keep it away. Asks the scheduler: such a node stays empty while an instance gets none.
@@ -87,16 +89,16 @@ def with_closed_nodes(
     kept = [rule for rule in before if rule.code == CLOSED and rule.resource in still]
     ruled = located(cib, others)
     if (by_failures := [rule for rule in kept if (rule.resource, rule.node) in failed]) != kept:
-        tried = _assigned(spread(ruled, by_failures), now)  # what has closed the others may be over
+        tried = ask(_assigned, spread(ruled, by_failures))  # what has closed the others may be over
         kept = [rule for rule in kept if rule in by_failures or rule.node not in tried[rule.resource].values()]
-    so_far = _assigned(spread(ruled, kept), now)
+    so_far = ask(_assigned, spread(ruled, kept))
     closed = [
         NodeRule(CLOSED, clone.id, node, f"node {node} can take no further instance")
         for clone in sets
         if _lacks_one(clone, cib, so_far[clone.id])
         for node in sorted(_usable(cib).difference(so_far[clone.id].values()))
     ]
-    then = _assigned(spread(ruled, [*kept, *closed]), now) if closed else {}
+    then = ask(_assigned, spread(ruled, [*kept, *closed])) if closed else {}
     helpful = (rule for rule in closed if len(then[rule.resource]) > len(so_far[rule.resource]))
     return (*others, *dict.fromkeys([*kept, *helpful]))
 
@@ -117,7 +119,7 @@ def _is_intricate(cib: Cib, now: int) -> bool:
     return any(isinstance(one, Colocation) and one.with_rsc_role != PROMOTED for one in cib.constraints)
 
 
-def _assigned(cib: Cib, now: int) -> dict[str, dict[int | None, str]]:
+def _assigned(cib: Cib, now: datetime | int) -> dict[str, dict[int | None, str]]:
     """Of each clone, the nodes of those instances that the scheduler would have run whole, by their numbers."""
     return {
         clone.id: {

@@ -8,7 +8,7 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib, ResourceHistory
-from hamgr.controller.apart import NotYet
+from hamgr.controller.apart import NotYet, at_once
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
@@ -128,7 +128,7 @@ class Scheduling:
 
     def foresee(self, cib: Cib) -> Transition:
         """What the scheduler would have done about this, with all that would have to wait; nothing begins."""
-        self._start_rules.settle()
+        self._start_rules.settle(at_once(self._cluster.time()))
         return self._timing.ordered(schedule(cib, self._cluster.time()))
 
     def begin_alone(self, transition: Transition, action: GraphAction, why: str) -> TransitionRun:
@@ -166,7 +166,7 @@ class Scheduling:
         return self._answers.of(schedule, cib)
 
     def _answer(self) -> tuple[Transition, Limits]:
-        self._start_rules.settle()
+        self._start_rules.settle(self._answers.of)
         cib = self._timing.question()
         options = read_options(cib, int(self._parts.now()))
         self._recheck_s = options.duration_ms("cluster-recheck-interval") / 1000

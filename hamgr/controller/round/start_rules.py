@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from hamgr.controller.apart import Ask
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
@@ -65,8 +66,8 @@ class StartRules:
                 self._transitions.reschedule(f"the kubelet of {node} {how}")
         self._no_kubelet = no_kubelet
 
-    def settle(self) -> None:
-        """Put on record where resources are not started for the time being."""
+    def settle(self, ask: Ask) -> None:
+        """Put on record where resources are not started for the time being. Raises what `ask` raises."""
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
         kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
@@ -75,7 +76,7 @@ class StartRules:
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
         rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
         now, before = int(self._now()), self._cluster_state.rules
-        self._cluster_state.set_rules(with_closed_nodes(cib, while_another_can(cib, rules, now), before, now))
+        self._cluster_state.set_rules(with_closed_nodes(cib, while_another_can(cib, rules, ask), before, now, ask))
 
     def end_unwanted_waits(self) -> None:
         """After an order: what would not be started anyway waits for nothing. Raises NotYet."""

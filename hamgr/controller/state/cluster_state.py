@@ -16,6 +16,7 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.typed import checked
+from hamgr.controller.apart import at_once
 from hamgr.controller.memo import Memo
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.nodes.removal import in_standby, kept, leaving
@@ -253,7 +254,8 @@ class ClusterState:
         node then may use a cordoned one. now: seconds since the epoch."""
         overrides = self._overrides if overrides is None else overrides
         unruled = self._put_together(configuration, dc, overrides, ())
-        rules = with_closed_nodes(unruled, while_another_can(unruled, self._rules, now), self._rules, now)
+        ask = at_once(now)
+        rules = with_closed_nodes(unruled, while_another_can(unruled, self._rules, ask), self._rules, now, ask)
         return self._put_together(configuration, dc, overrides, rules)
 
     def _put_together(self, configuration: Cib, dc: str, overrides: Overrides, rules: Sequence[NodeRule]) -> Cib:

@@ -10,6 +10,7 @@ from fixtures.leader_world import NODES, World, cluster_file
 
 from hamgr.cib import history
 from hamgr.cib.model import Location
+from hamgr.controller.apart import at_once
 from hamgr.controller.placement.node_constraints import (
     NodeRule,
     is_ours,
@@ -114,10 +115,10 @@ def test_a_cordoned_node_is_not_started_on_while_another_can() -> None:
     world.advance()
     cib = world.cluster.cib(ruled=False)
     some = everywhere()[:2]
-    assert while_another_can(cib, some, 1000) == some
+    assert while_another_can(cib, some, at_once(1000)) == some
     started = [a.node for a in schedule(located(cib, some), 1000).actions if (a.task, a.resource) == ("start", "db")]
     assert started == ["n3"]
-    assert while_another_can(cib, everywhere(), 1000) == ()
+    assert while_another_can(cib, everywhere(), at_once(1000)) == ()
 
 
 def test_so_it_is_foreseen_of_an_order() -> None:
@@ -133,7 +134,7 @@ def test_what_waits_waits_though_it_could_run_nowhere_else() -> None:
     world = World()
     rule = NodeRule("waits", "db", "", "Secret default/db is missing")
     cib = world.cluster.cib(ruled=False)
-    assert while_another_can(cib, (rule,), 1000) == (rule,)
+    assert while_another_can(cib, (rule,), at_once(1000)) == (rule,)
     made = [entry for entry in located(cib, (rule,)).constraints if isinstance(entry, Location)]
     assert [(entry.rsc, entry.node) for entry in made] == [("db", node) for node in NODES]
     assert all(is_ours(entry.id) for entry in made)
@@ -180,5 +181,5 @@ def test_a_cordoned_node_is_used_before_one_whose_kubelet_does_not_work() -> Non
     cib = World(FILE).cluster.cib(ruled=False)
     cib = replace(cib, node_states=World.at_rest("cluster: test\nnodes: [n1, n2, n3]\n").cluster.cib().node_states)
     dead = kubelet_rules(cib, ["n2", "n3"])
-    assert while_another_can(cib, (RULE, *dead), 0) == dead
-    assert while_another_can(cib, kubelet_rules(cib, NODES), 0) == ()
+    assert while_another_can(cib, (RULE, *dead), at_once(0)) == dead
+    assert while_another_can(cib, kubelet_rules(cib, NODES), at_once(0)) == ()

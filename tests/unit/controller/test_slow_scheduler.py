@@ -6,14 +6,16 @@ import threading
 
 import pytest
 from fixtures.leader_world import NODES, World
+from fixtures.stepped_world import GROUP
 
 from hamgr.controller.apart import Apart
-from hamgr.controller.placement import preference_rule
+from hamgr.controller.placement import node_constraints, preference_rule
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.kube.objects import ANNOTATION_PARKED, LABEL_CLUSTER, LABEL_RESOURCE
+from hamgr.scheduler.engine import run
 from hamgr.store.requests import Request
 
 
@@ -226,3 +228,22 @@ def test_only_an_answer_that_is_late_wakes_the_loop() -> None:
     assert woken.wait(60)
     quick.close()
     slow.close()
+
+
+@pytest.mark.parametrize("cordoned", [("n1",), ("n1", "n2", "n3")])
+def test_whether_a_cordoned_node_is_needed_is_worked_out_beside_the_loop(
+    cordoned: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world, node = World.serving(GROUP)
+    monkeypatch.setattr(world.observations, "node_object", lambda name: {"spec": {"unschedulable": name in cordoned}})
+    world.slow, asked = True, []
+    monkeypatch.setattr(node_constraints, "run", lambda *about: asked.append(about) or run(*about))
+    world.lose(node)
+    in_the_loop = 0
+    for _ in range(20):
+        before = len(asked)
+        world.advance()
+        in_the_loop += len(asked) - before
+        world.answer()
+    assert (bool(asked), in_the_loop) == (True, 0)
+    assert [record.target.node for record in world.fencer.running.values()] == [node]
