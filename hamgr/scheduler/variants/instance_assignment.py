@@ -136,15 +136,17 @@ def _keep_places(
     """Assign the instances that are well and may stay, none to the node of another.
 
     Only while that is so of all, each on a node of its own, does one leave for a better node. It is the last that wants
-    to: the first is the promoted one, and its successor would be the first in turn.
+    to: the first is the promoted one, and its successor would be the first in turn. One that has only its disk so far
+    keeps its place against the others as well, or each transition that is left halfway would swap disks again.
     """
     staying: dict[Resource, Node] = {}
-    for child in children:
-        node = _may_stay(child)
+    for child in sorted(children, key=lambda child: not _is_whole(child)):
+        node = _place_of(child)
         if node is not None and list(staying.values()).count(node) < optimal:
             staying[child] = node
-    may_leave = len(set(staying.values())) == len(children)
+    may_leave, all_whole = len(set(staying.values())) == len(children), all(map(_is_whole, children))
     for child, node in reversed(staying.items()) if may_leave else staying.items():
+        may_leave = may_leave and (all_whole or not _is_whole(child))
         for other in (each for each in staying.values() if each is not node):
             _ban_instance(child, other)
             if work.explain:
@@ -155,13 +157,17 @@ def _keep_places(
         may_leave = may_leave and child.assigned_to is node
 
 
-def _may_stay(instance: Resource) -> Node | None:
-    """The node on which all of an instance is active, unless something of it has failed or has to leave."""
+def _place_of(instance: Resource) -> Node | None:
+    """The node on which an instance is active, if only in part, unless something of it has failed or has to leave."""
     node = next(iter(instance.running_on), None)
     if node is None or instance.orphan or _failed(instance) or not node.is_available():
         return None
-    is_whole = all(part.running_on == [node] for part in instance.leaves())
-    return node if is_whole and _is_allowed(instance, node) else None
+    is_only_there = all(part.running_on in ([], [node]) for part in instance.leaves())
+    return node if is_only_there and _is_allowed(instance, node) else None
+
+
+def _is_whole(instance: Resource) -> bool:
+    return all(part.running_on for part in instance.leaves())
 
 
 def _is_allowed(instance: Resource, node: Node) -> bool:
@@ -229,7 +235,7 @@ def draws_the_role(clone: Resource, constraint: Colocation) -> bool:
 
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
-    stays = is_true(clone.meta.get(NO_SHUFFLE)) and _may_stay(child) is not None
+    stays = is_true(clone.meta.get(NO_SHUFFLE)) and _is_whole(child) and _place_of(child) is not None
     for constraint in colocation_scores.with_primaries(clone):
         if (
             stays

@@ -104,3 +104,18 @@ def test_the_replica_goes_to_a_free_node_that_is_preferred_and_then_the_role() -
     world.rest()
     assert [step for step in world.done if "db" in step] == ["stop db:1", "start db:1", "demote db:0", "promote db:1"]
     assert (world.where("db:0"), world.where("db:1")) == (["n2"], ["n1"])
+
+
+@pytest.mark.parametrize("preferred", ["n1", "n2", "n3"])
+@pytest.mark.parametrize("score", ["5000", "INFINITY"])
+def test_instances_that_have_only_their_disks_do_not_swap_them(preferred: str, score: str) -> None:
+    world = at_rest(SET.replace("clone-max: 2", "clone-max: 3"))
+    world.order("target-role", resource="db", role="Stopped")
+    world.rest()
+    world.done.clear()
+    world.apply(world.text + f"  - location: {{resource: a, node: {preferred}, score: {score}}}\n")
+    world.rest()
+    world.order("target-role", resource="db", role=None)
+    world.rest()
+    assert world.promoted
+    assert not [step for step in world.done if "disk" in step], world.done
