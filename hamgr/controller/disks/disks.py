@@ -70,8 +70,8 @@ class Disks:
     def without_driver(self, cib: Cib, nodes: Mapping[str, Mapping[str, Any]]) -> Iterator[NodeRule]:
         """That nothing is started on one of these Nodes which lacks the CSI driver of its disk.
 
-        Where a disk of that driver is in use, it is taken to be away for a moment: what serves there is not to be moved
-        for a small failure beside it, least of all while nothing can be unmounted.
+        What has a disk of that driver there already is not to be moved for a small failure beside it, least of all
+        while nothing can be unmounted.
         """
         lacking = {name: found for name, node in nodes.items() if (found := lacking_drivers(node, nodes.values()))}
         if self._cache is None or not lacking:
@@ -79,12 +79,14 @@ class Disks:
         known, agents, disks = self._workloads.known(), self._cluster.agents, self.of(cib, self._cache)
         pvs = {claim: ((pv or {}).get("spec") or {}).get("csi") or {} for claim, (_, pv) in disks.items()}
         needs = {one.id: {pvs[c].get("driver") for c in claims_used(one, known, agents)} for one in primitives(cib)}
-        for state in (each for each in cib.node_states if each.name in lacking):
-            lacking[state.name].difference_update(*(needs.get(e.id, ()) for e in state.resources if history.may_run(e)))
+        states = (history.node_state(cib, node) for node in lacking)
+        there = {state.name: {entry.id for entry in state.resources if history.may_run(entry)} for state in states}
         for top in cib.resources:
-            drivers = set().union(*(needs[one.id] for one in primitives(replace(cib, resources=(top,)))))
+            own = [one.id for one in primitives(replace(cib, resources=(top,)))]
+            drivers = set().union(*(needs[name] for name in own))
             for node in sorted(lacking):
-                if missing := lacking[node] & drivers:
+                in_use = (needs[name] for name in own if name in there[node])
+                if missing := (lacking[node] & drivers).difference(*in_use):
                     yield NodeRule(NO_DRIVER, top.id, node, f"node {node} lacks the CSI driver {min(missing)}")
 
     def shared(self, cib: Cib) -> list[Sharing]:

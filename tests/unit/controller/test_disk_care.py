@@ -360,3 +360,20 @@ def test_a_driver_that_is_away_for_a_moment_moves_nothing_from_its_node() -> Non
     world.report(monitor, Ocf.ERR_GENERIC)
     world.settle()
     assert (world.where("db"), world.cluster_state.rules) == (["n1"], ())
+
+
+def test_nothing_else_goes_there_because_of_what_runs_without_its_driver() -> None:
+    class TwoClaims(Objects):
+        def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
+            if kind is PVC:
+                return {"metadata": {"name": name, "namespace": namespace}, "spec": {"volumeName": "pv-1"}}
+            return super().get(kind, name, namespace)
+
+    other = '{id: web, agent: pod, params: {image: "web:1", claim: pages, mount_path: /data}}'
+    world = World.at_rest(FILE.replace("{id: web, agent: dummy}", other), cache=TwoClaims())
+    (node,) = world.where("web")
+    names = {name: {} if name == node else {CSI_NODE_IDS: '{"d": "id"}'} for name in ("n1", "n2", "n3")}
+    world.observations.node_object = lambda name: {"metadata": {"annotations": names[name]}}  # type: ignore[method-assign,assignment]
+    world.transitions.reschedule("the driver has gone")
+    world.settle()
+    assert [(rule.resource, rule.node) for rule in world.cluster_state.rules] == [("database", node)]
