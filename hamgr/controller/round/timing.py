@@ -11,6 +11,7 @@ from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.placement.node_constraints import runs_well
+from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.transition.beside import beside, bound_to_unprobed, busy_with, without_past_failures
 from hamgr.controller.transition.busy_replicas import (
     as_not_promoted,
@@ -21,7 +22,7 @@ from hamgr.controller.transition.busy_replicas import (
     past,
     stops_of_replicas,
 )
-from hamgr.controller.transition.calling_off import called_off
+from hamgr.controller.transition.calling_off import called_off, is_about
 from hamgr.controller.transition.clients_first import monitors_last
 from hamgr.controller.transition.disk_order import extra_edges, holds_disk
 from hamgr.controller.transition.graph import walkable
@@ -34,6 +35,8 @@ from hamgr.scheduler.transition import GraphAction, Transition
 
 PROBED = "what runs where is known"
 
+_Orders = tuple[Cib, Overrides]
+
 
 class Timing:
     """Used by the control thread alone."""
@@ -45,9 +48,7 @@ class Timing:
         self._transitions = parts.transitions
         self._refusals = refusals
         self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
-        self._started_by: dict[
-            tuple[str, str], object
-        ] = {}  # the same, of starts: `_orders` when they were last wanted
+        self._started_by: dict[tuple[str, str], _Orders] = {}  # the same, of starts: what was in force when they began
 
     def question(self) -> Cib:
         """What the scheduler is asked about: the records, with what is under way as it will turn out."""
@@ -84,11 +85,6 @@ class Timing:
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
 
-    def note_answer(self, whole: Transition) -> None:
-        """What operators have ordered so far does not concern the starts under way that it leaves alone."""
-        stopped = {(action.entry, action.node) for action in whole.actions if action.task == "stop"}
-        self._started_by |= dict.fromkeys(self._started_by.keys() - stopped, self._orders())
-
     def note_begun(self, transition: Transition) -> None:
         """Which of its stops are those of replicas: once the master is demoted, the records do not tell. And by
         which orders its starts are made."""
@@ -100,13 +96,17 @@ class Timing:
         self._stops_of_replicas &= {(action.resource, action.node) for action in self._transitions.left_operations}
         self._stops_of_replicas |= stops_of_replicas(transition, sets)
 
-    def _orders(self) -> object:
+    def _orders(self) -> _Orders:
+        assert self._cluster.configuration is not None
         return self._cluster.configuration, self._cluster_state.overrides
 
     def _called_off(self, transition: Transition) -> list[GraphAction]:
         def is_ordered(start: GraphAction) -> bool:
-            is_restarted = history.is_outdated(self._cluster_state.state(start.node), start.entry)
-            return is_restarted or self._started_by.get((start.entry, start.node)) != self._orders()
+            then, now = self._started_by.get((start.entry, start.node)), self._orders()
+            if then is None or history.is_outdated(self._cluster_state.state(start.node), start.entry):
+                return True
+            before, after = (overrides.apply(configuration) for configuration, overrides in (then, now))
+            return is_about(start, before, after, self._states())
 
         if not (operations := self._transitions.left_operations):
             return []

@@ -43,6 +43,14 @@ def in_line_with(
     return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
 
 
+def needed_by(cib: Cib, name: str) -> set[str]:
+    """That resource, and those that it has to be stopped for."""
+    tops = _tops(cib)
+    needs = (each for each in cib.constraints if _is_need(each, optional=False))
+    both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
+    return _names(cib, with_what_precedes(list(_ties(both_ways, tops)), _places([name], tops)))
+
+
 def ordered_after(cib: Cib, names: Iterable[str], then: str, kind: str = "") -> dict[str, set[str]]:
     """Of each of these primitives, what a mandatory order may have wait for the start of its group or clone; of a set
     of resources, all others in it. Those after which nothing comes are left out. then: the action that

@@ -554,6 +554,37 @@ def test_nor_after_an_order_about_something_else_or_for_a_failure_that_is_over()
     assert list(day.executor.busy()) == day.slow_ops
 
 
+@pytest.mark.parametrize("what", ["order", "ban that runs out", "failure"])
+def test_nor_for_another_resource_once_a_better_node_is_free_again(what: str) -> None:
+    beside = ["colocation: {resource: app, with: a}"] if what == "failure" else []
+    day = in_a_slow_start("app", "timeout 30s", *beside)
+    if what == "ban that runs out":
+        day.order("ban", resource="app", node="n3", lifetime_s=100, anyway=True)
+    for step in range(30):
+        day.advance(5)
+        day.leave("event")
+        if (step, what) == (12, "order"):
+            day.order("target-role", resource="app", role="Stopped")
+        if (step, what) == (12, "failure"):
+            day.sick.add(("app", *day.where("app")))
+        day.rest()
+    assert day.slow_ops[0] in day.executor.busy()
+
+
+def test_a_move_calls_it_off_once_its_node_can_be_used() -> None:
+    day = day_with("group")
+    (node,) = day.where("db")
+    target = min({"n1", "n2", "n3"} - {node})
+    day.cordoned.add(target)
+    day.sick.add(("db", node))
+    day.hold("start db")
+    day.order("move", resource="a", node=target, anyway=True)
+    day.rest()
+    day.cordoned.clear()
+    day.rest()
+    assert day.where("db") == [target]
+
+
 def test_nor_for_a_parameter_that_can_be_reloaded() -> None:
     day = day_with("group")
     day.lose(*day.where("db"))
