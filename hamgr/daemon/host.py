@@ -34,15 +34,22 @@ log = structlog.get_logger(__name__)
 
 
 class KubeletWatch:
-    """Since when the kubelet does not answer. One that never has, may listen nowhere: it is never called silent."""
+    """Since when the kubelet does not answer.
 
-    def __init__(self, url: str, clock: Callable[[], float] = time.monotonic) -> None:
-        """url: of its healthz; empty: it is not asked."""
+    One that never has may be dead since before we began, or have its healthz elsewhere: `is_gone` tells which.
+    """
+
+    def __init__(
+        self, url: str, clock: Callable[[], float] = time.monotonic, is_gone: Callable[[], bool] = lambda: False
+    ) -> None:
+        """url: of its healthz; empty: it is not asked. is_gone: whether it shows no other sign of life."""
         parts = urlsplit(url)
         self._url, self._path = url, parts.path
         self._connection = http.client.HTTPConnection(parts.hostname or "127.0.0.1", parts.port, timeout=_ANSWER_S)
         self._clock = clock
-        self._answered_at: float | None = None
+        self._is_gone = is_gone
+        self._answered_at = clock()
+        self._has_answered = False
         self._misses = 0
 
     def trouble(self) -> str:
@@ -50,12 +57,11 @@ class KubeletWatch:
         if not self._url:
             return ""
         if self._answers():
-            self._answered_at, self._misses = self._clock(), 0
+            self._answered_at, self._misses, self._has_answered = self._clock(), 0, True
             return ""
         self._misses += 1
-        lasts_s = 0.0 if self._answered_at is None else self._clock() - self._answered_at
-        silent = lasts_s >= SILENCE_S and self._misses >= _MISSES
-        return "it does not answer the hamgrd beside it" if silent else ""
+        silent = self._clock() - self._answered_at >= SILENCE_S and self._misses >= _MISSES
+        return "it does not answer the hamgrd beside it" if silent and (self._has_answered or self._is_gone()) else ""
 
     def close(self) -> None:
         """Hang up; the next question dials again."""

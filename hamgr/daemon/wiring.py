@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -56,7 +57,7 @@ from hamgr.kube.gate import Gate
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LEASE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import volume_of
 from hamgr.store.drill import END_PROCESSES
@@ -72,6 +73,7 @@ if TYPE_CHECKING:
 READY_TIMEOUT_S = 5.0
 SYNC_TIMEOUT_S = 10.0
 ALERTS_PATIENCE_S = 3.0  # for what is still to be told when hamgrd ends
+_UNRENEWED_S = 12.0  # kubelets renew their Lease each 10 s
 _SPARING_FROM_S = 10.0  # of `times.api-stale`: with less, a member that probes seldom would soon count as blind
 
 log = structlog.get_logger(__name__)
@@ -155,12 +157,10 @@ def _build(
     reporter.start()
     undo.append(reporter.stop)
     if sight is not None:
-        kubelet = KubeletWatch(settings.kubernetes.kubelet_healthz)
+        cache = sight.cache
+        kubelet = KubeletWatch(settings.kubernetes.kubelet_healthz, is_gone=partial(sight.lacks_kubelet, settings.node))
         disks = DiskWatch(base / settings.mountinfo_file, settings.kubernetes.kubelet_dir)
-        blind_s, cache = (
-            seconds(settings.times.api_stale) / 2,
-            sight.cache,
-        )  # told before a blind leader would hand over
+        blind_s = seconds(settings.times.api_stale) / 2  # told before a blind leader would hand over
         host = HostReporter(
             store, settings.node, lambda: member.lease, kubelet, disks, lambda: cache.staleness_s() > blind_s
         )
@@ -230,6 +230,13 @@ class _Sight:
         node = self.cache.get(NODE, name)
         if node is not None:
             self.kubelets.look(node)
+
+    def lacks_kubelet(self, name: str) -> bool:
+        """Whether we have seen a node's Lease go without renewal, and nothing answers at its kubelet's port."""
+        node = self.cache.get(NODE, name)
+        unrenewed_s = min(self.leases.age_s(name) or 0.0, self.cache.seen_for_s(LEASE))
+        contact = self.kubelets.look(node) if node is not None and unrenewed_s > _UNRENEWED_S else None
+        return contact is not None and not contact.answers
 
 
 def ignore(*_measured: object) -> None:

@@ -15,7 +15,9 @@ import pytest
 from fixtures.waiting import eventually, wait_until
 
 from hamgr.daemon.host import SILENCE_S, DiskWatch, HostReporter, KubeletWatch
+from hamgr.daemon.wiring import _Sight
 from hamgr.kube.host import DiskView, HostView, leftovers, mounted_volumes, room_needed
+from hamgr.kube.kubelets import Contact
 from hamgr.kube.volumes import Volume
 from hamgr.store.errors import StoreUnavailable
 
@@ -91,6 +93,36 @@ def test_a_kubelet_that_never_answered_may_listen_nowhere(url: str) -> None:
     for _ in range(3):
         now[0] += SILENCE_S
         assert watch.trouble() == ""
+
+
+def test_one_that_was_dead_before_hamgrd_began_is_told_of_once_it_shows_no_other_sign_of_life() -> None:
+    now, gone = [0.0], [False]
+    watch = KubeletWatch("http://127.0.0.1:1/healthz", lambda: now[0], lambda: gone[0])
+    now[0] += SILENCE_S
+    assert [watch.trouble() for _ in range(3)] == [""] * 3
+    gone[0] = True
+    assert watch.trouble() == "it does not answer the hamgrd beside it"
+
+
+@pytest.mark.parametrize(
+    ("lease_age_s", "seen_for_s", "answers", "is_gone"),
+    [
+        (13, 60, False, True),
+        (9, 60, False, False),
+        (60, 5, False, False),
+        (13, 60, True, False),
+        (None, 60, False, False),
+    ],
+)
+def test_its_other_signs_of_life_are_its_lease_and_its_port(
+    lease_age_s: float | None, seen_for_s: float, answers: bool, is_gone: bool
+) -> None:
+    parts: list[Any] = [
+        SimpleNamespace(get=lambda *_: {}, seen_for_s=lambda _kind: seen_for_s),
+        SimpleNamespace(age_s=lambda _node: lease_age_s),
+        SimpleNamespace(look=lambda _node: Contact(answers)),
+    ]
+    assert _Sight(None, *parts).lacks_kubelet("n1") is is_gone
 
 
 def table(*points: str) -> str:
