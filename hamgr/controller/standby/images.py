@@ -20,6 +20,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import LABEL_PULLS_FOR, Pull, has_pulled, is_listed, puller, pulls_for, why_not_pulled
+from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pods import delete_gracefully, has_ended, node_of
 
@@ -81,7 +82,8 @@ class Images:
     def see_to(self, kube: Kube, cache: Cache, wanted: Mapping[Pull, Obj]) -> None:
         """One step for each. wanted: with a pod that needs it."""
         pods = {(namespace_of(p), name_of(p)): p for p in cache.list(POD, labels={LABEL_PULLS_FOR: self._cluster})}
-        self._note_endless([pod for pod in pods.values() if node_of(pod) in {pull.node for pull in wanted}])
+        up = {pull.node for pull in wanted} | {name_of(node) for node in cache.list(NODE) if ready(node)}
+        self._note_endless([pod for pod in pods.values() if node_of(pod) in up])
         read_node = once(lambda name: kube.get(NODE.path(name)))  # the cache keeps no images
         self._due_at = {pull: at for pull, at in self._due_at.items() if pull in wanted}
         self._began_at = {pull: at for pull, at in self._began_at.items() if pull in wanted}
@@ -91,7 +93,8 @@ class Images:
             pod = pods.pop((pull.namespace, pull.pod_name(self._cluster)), None)
             try:
                 if pod is not None:
-                    self._follow(kube, pull, standby, pod)
+                    is_there = pull in self._troubles and is_listed(pull.image, read_node(pull.node))  # by other ways
+                    self._follow(kube, pull, standby, pod, is_there=is_there)
                 elif self._clock() >= self._due_at.get(pull, -inf):
                     self._begin(kube, pull, standby, read_node(pull.node))
             except (Unavailable, AlreadyExists, Conflict):  # the next look tells
@@ -129,11 +132,11 @@ class Images:
             kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster, small=False))
         self._later(pull, _AGAIN_S)  # should somebody delete it
 
-    def _follow(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj) -> None:
+    def _follow(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj, *, is_there: bool) -> None:
         """A pod whose pull has failed stays: its kubelet tries again, and its events are there to be read."""
         if is_terminating(pod):
             return
-        if has_pulled(pod):
+        if is_there or has_pulled(pod):
             self._later(pull, _PULLED_S)
             self._tell(pull, standby, "")
             delete_gracefully(kube, pod)

@@ -51,7 +51,7 @@ def leader(kube: Kube) -> Iterator[Leader]:
     spec = {"nodeName": "n2", "containers": [{"name": "c", "image": "mariadb:10.11"}]}
     for name in "ab":
         kube.post(PODS, {"metadata": {"name": f"{name}-n2", "labels": {"hamgr.io/resource": name}}, "spec": spec})
-    cache = Cache(kube, kinds=(POD,))
+    cache = Cache(kube, kinds=(POD, NODE))
     cache.start()
     assert cache.wait_synced(10)
     made = Leader(kube, cache)
@@ -113,6 +113,28 @@ def test_a_pull_that_outlasts_its_pod_is_told(leader: Leader) -> None:
     assert not leader.told()
     leader.look("a", after_s=31, hangs=True)
     assert f"pod {name_of(pod)} does not end" in leader.told()
+
+
+@pytest.mark.parametrize("ready", ["True", "Unknown"])
+def test_also_without_a_standby_there_unless_the_node_is_down(leader: Leader, ready: str) -> None:
+    leader.kube.patch_merge(
+        f"{NODE.path('n2')}/status", {"status": {"conditions": [{"type": "Ready", "status": ready}]}}
+    )
+    wait_until(lambda: leader.cache.list(NODE)[0].get("status", {}).get("conditions"))
+    (pod,) = leader.look("a")
+    leader.kube.delete(f"{PODS}/{name_of(pod)}", uid=uid_of(pod), grace=1)
+    for after_s in (0, 31):
+        leader.look(after_s=after_s, hangs=True)
+    assert ("does not end" in leader.told()) is (ready == "True")
+
+
+def test_an_image_that_somebody_has_put_there_ends_the_warning(leader: Leader) -> None:
+    (pod,) = leader.look("a")
+    leader.report(pod, BACK_OFF)
+    leader.look("a")
+    assert leader.told()
+    leader.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"images": [{"names": ["mariadb:10.11"]}]}})
+    assert (leader.look("a"), leader.told()) == ([], "")
 
 
 def test_where_a_small_pod_is_refused_it_is_as_large_as_the_standby(
