@@ -50,6 +50,7 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.controller.tree import attributes_of
 from hamgr.executor.operations import Op, OpResult
+from hamgr.executor.sets import scores_of_promoted
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -87,6 +88,7 @@ class Leader:
         self._executor = parts.executor
         self._me = parts.settings.node
         self._answers = parts.answers
+        self._lost_scores: dict[str, dict[str, str]] = {}  # by node: what its masters had when it was lost
         self._postponed: list[Effect] = []
         self._put_off: list[Callable[[], None]] = []
         self._clock, self._now = parts.clock, parts.now
@@ -311,6 +313,7 @@ class Leader:
         self.fences.note_change(self._now(), node)
         if now is MembershipState.LOST:
             self.node_monitor.note_down(node)
+            self._lost_scores[node] = scores_of_promoted(self._cluster_state.state(node))
             self._cluster_state.update(node, history.member_lost)
             self._in_flight.give_up(node)
         elif now in UP:
@@ -318,6 +321,9 @@ class Leader:
             if before is MembershipState.LOST:  # and was not fenced: what serves there is not to be drawn away
                 for resource in running_on(self._cluster.cib(), node, int(self._now())):
                     self._standby_preference.forget_standbys(resource)
+                # Nor is a master to be demoted before its monitor has said anything.
+                scores = self._lost_scores.pop(node, {})
+                self._cluster_state.update(node, partial(history.set_attributes, values=scores))
         if {before, now} != UP:
             self._transitions.reschedule(f"node {node} is {BECAME.get(now, now)}")
 

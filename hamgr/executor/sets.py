@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from hamgr.cib.history import set_attributes
+from hamgr.cib.history import set_attributes, was_promoted
 from hamgr.cib.model import NodeState
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
@@ -40,6 +40,7 @@ __all__ = [
     "attributes_of",
     "is_in_step",
     "promotion_score",
+    "scores_of_promoted",
     "without_attributes",
 ]
 
@@ -163,6 +164,12 @@ def promotion_score(instance: str, score: int | str | None) -> dict[str, str | N
     """The node attribute by which the scheduler chooses who is promoted: the highest score. Without one (None) an
     instance is never promoted unless a location of INFINITY says so; -INFINITY: never at all."""
     return {f"master-{instance}": None if score is None else str(score)}
+
+
+def scores_of_promoted(state: NodeState) -> dict[str, str]:
+    """The attributes of a node that are promotion scores of instances which are on record as promoted there."""
+    names = (name for entry in state.resources if was_promoted(entry) for name in promotion_score(entry.id, None))
+    return {name: state.attributes[name] for name in names if name in state.attributes}
 
 
 def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
