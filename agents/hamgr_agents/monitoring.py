@@ -123,7 +123,7 @@ class Patience:
     def _given_up(self, ctx: ActionContext, pod: Obj, answer: Answer) -> ActionResult:
         with self._lock:
             self._troubles[ctx.name, ctx.node] = _Trouble(uid_of(pod), ctx.clock(), ctx.clock(), answer.hangs)
-        return ActionResult(Ocf.ERR_GENERIC, answer.broken, heard=answer.heard)
+        return ActionResult(Ocf.ERR_GENERIC, answer.broken, heard=answer.heard, not_its_own=True)
 
     def _given_time(self, ctx: ActionContext, pod: Obj, judged: Judgment, answer: Answer) -> ActionResult:
         """OK while the trouble, by our own clock, is younger than ``restart_grace``; the same pod's, that is.

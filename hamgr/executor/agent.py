@@ -40,6 +40,7 @@ class ActionResult:
     says OK: the instance is there and does not serve yet; if its start was interrupted, that is made again.
     ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event.
     ``has_all``: of a promotion: the instance is known to have all writes that were acknowledged.
+    ``not_its_own``: of a monitor that fails: the disk or the kubelet is at fault, not the application.
     """
 
     rc: Ocf
@@ -49,6 +50,7 @@ class ActionResult:
     waiting: bool = False
     acted: bool = False
     has_all: bool = False
+    not_its_own: bool = False
 
 
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false

@@ -663,6 +663,7 @@ class Executor:
                 waiting=result.waiting,
                 acted=result.acted,
                 has_all=result.has_all,
+                not_its_own=result.not_its_own,
                 before_at=run.before_at,
             )
             try:

@@ -62,3 +62,4 @@ class OpResult:
     before_at: float = 0.0  # of a monitor that has news: when the last run began that still said as before; 0: none did
     acted: bool = False  # as in `ActionResult`
     has_all: bool = False  # the same
+    not_its_own: bool = False  # the same

@@ -183,7 +183,7 @@ class OperationResults:
             (run.graph.fail if failed else run.graph.confirm)(action.id)
         if failed and result.op.interval_ms:
             if result.op.meta.get("on-fail") not in _WITHOUT_RESTART:
-                self._standby_preference.note_failure(result.op.name, result.op.node)
+                self._standby_preference.note_failure(result.op.name, result.op.node, not_its_own=result.not_its_own)
             self._evicted |= {(executed.resource, node) for node in self._cordoned() if node == result.op.node}
         if not failed and result.op.task == "stop":
             self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))

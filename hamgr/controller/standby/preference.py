@@ -40,11 +40,14 @@ class StandbyPreference:
         self._answers = answers
         self._standbys = standbys
         self._failed: list[tuple[str, str]] = []  # resource and node
+        self._blameless: set[tuple[str, str]] = set()  # those of them whose disk or kubelet is at fault
         self._drawn: dict[str, str] = {}  # resource: standby's node, for the decision that is being made
 
-    def note_failure(self, resource: str, node: str) -> None:
-        """An instance has failed; see `draw_the_failed`."""
+    def note_failure(self, resource: str, node: str, *, not_its_own: bool) -> None:
+        """An instance has failed; see `draw_the_failed`. not_its_own: as in `ActionResult`."""
         self._failed.append((resource, node))
+        if not_its_own:
+            self._blameless.add((resource, node))
 
     def draw_the_failed(self) -> None:
         """Where a standby waits with everything but the disk, an instance that has failed is back sooner than in place,
@@ -80,6 +83,7 @@ class StandbyPreference:
     def settle(self) -> None:
         """The decision is made: its marks stay."""
         self._failed.clear()
+        self._blameless.clear()
         self._drawn.clear()
 
     def prefer_standby(self, resource: str, node: str) -> None:
@@ -93,10 +97,11 @@ class StandbyPreference:
 
     def _may_go(self, resource: str, node: str) -> bool:
         """Not one that has broken down by itself both here and at its standby: what is wrong with the application must
-        not have it tour all nodes. A pod that was deleted or evicted says nothing against the application."""
+        not have it tour all nodes. A pod that was deleted or evicted, or a bad disk, says nothing against it."""
         standby = self._standby_of(self._with_standby(resource))
         states = (self._cluster_state.state(each) for each in (node, standby))
-        return bool(standby) and not all(_broke_down(state, resource) for state in states)
+        is_blameless = (resource, node) in self._blameless
+        return bool(standby) and (is_blameless or not all(_broke_down(state, resource) for state in states))
 
     def prefer_standbys(self, transition: Transition) -> bool:
         """Have what is lost with a node taken over where a standby waits, as `draw_the_failed`. Whether that changes

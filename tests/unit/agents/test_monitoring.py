@@ -218,7 +218,7 @@ def test_a_disk_that_takes_no_writes_is_given_up_whatever_the_container_does(wor
     world.host = HostView(disks={"pv-1": DiskView(10 * GIB, GIB, read_only=True)})
     for found in (pod(), pod("False", "False")):
         result = world.judge(found)
-        assert result.rc is Ocf.ERR_GENERIC
+        assert (result.rc, result.not_its_own) == (Ocf.ERR_GENERIC, True)
         assert "pv-1, the disk of claim data, takes no writes any more" in result.reason
 
 

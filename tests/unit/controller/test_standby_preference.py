@@ -10,7 +10,8 @@ from hamgr.cib.history import set_attributes
 from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.placement.preference_rule import mark
 from hamgr.controller.standby.preference import StandbyPreference
-from hamgr.executor.ocf import Ocf
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 
 
@@ -178,3 +179,29 @@ def test_a_pod_whose_fence_has_failed_stays_where_it_serves() -> None:
     world.fenced(record, succeeded=False)
     world.settle()
     assert world.where("db") == [node]
+
+
+def test_a_disk_that_fails_there_as_well_sends_it_to_its_standby_all_the_same() -> None:
+    world, node = World.serving()
+    other = next(name for name in NODES if name != node)
+    assert fails(world, CRASHED, other) == other
+    world.standby_of = lambda resource: node if resource == "db" else ""
+    monitor = next(op for op in world.executor.monitors.values() if op.name == "db")
+    world.leader.operation_ended(OpResult(monitor, Ocf.ERR_GENERIC, ExecStatus.DONE, not_its_own=True))
+    world.settle()
+    assert world.where("db") == [node]
+
+
+def test_a_master_whose_node_is_back_unfenced_stays_promoted_and_is_monitored_again() -> None:
+    world = at_rest()
+    ((_, node),) = (each for each in world.promoted if each[0].startswith("db"))
+    world.done.clear()
+    world.waiting_s[node] = world.time + 600
+    world.lose(node)
+    for _ in range(10):
+        world.advance(1)
+    assert not world.cluster_state.state(node).in_ccm
+    world.join(node)
+    world.rest()
+    assert world.done == []
+    assert ("db:0", node) in [(op.name, op.node) for op in world.executor.recurring()]
