@@ -46,6 +46,8 @@ PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_P
 _DEFAULT_PORT = 3306
 _ASK_S = 2.0
 _SHORTEST_S = 0.1
+_FIRST_COUNT_S = 2.0  # in which a node has told of the first second that a server has waited
+_COUNT_AGAIN_S = 0.2
 _AGAIN_S = 0.02
 _LEFT_TO_END = 5 / 6  # of a stop's time, whatever is waited for before
 _TURN_S = 1.0  # for which another action on the same server is waited for
@@ -160,8 +162,10 @@ class MariaDbAgent(PodAgent):
         except (pymysql.MySQLError, OSError) as error:
             code, text = code_of(error), said(error)
             if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
-                told = "has no connection left (max_connections): it takes no new clients, and its disk is not watched"
-                return Answer(degraded=f"{where} {told}", heard=True)
+                told = f"{where} has no connection left (max_connections)"
+                if self._goes_on_waiting(ctx, pod):
+                    return Answer(broken=f"{told}, and waits for a disk that does not answer", hangs=True, heard=True)
+                return Answer(degraded=f"{told}: it takes no new clients", heard=True)
             if not (is_silence(error) or code in _AILING or _BROKEN.search(text)):
                 why = f"hamgr cannot ask {where}: {_sentence(unread) if unread else text}"
                 return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
@@ -194,6 +198,21 @@ class MariaDbAgent(PodAgent):
         """For as long as a row may take. A server that shuts down, after an eviction say, can be asked no more."""
         bound_s = max(ctx.seconds("write_timeout"), 1)
         return ctx.flag("write_probe") and ctx.blocked_s(ctx.node, uid_of(pod), _SERVERS) >= bound_s
+
+    def _goes_on_waiting(self, ctx: ActionContext, pod: Obj) -> bool:
+        """`waits_for_its_disk`, for a monitor: the node counts the seconds only for as long as it is asked."""
+        began = time.monotonic()
+        while not self.waits_for_its_disk(ctx, pod):
+            behind_s = time.monotonic() - began - ctx.blocked_s(ctx.node, uid_of(pod), _SERVERS)
+            if (
+                not ctx.flag("write_probe")
+                or behind_s > _FIRST_COUNT_S
+                or ctx.over()
+                or ctx.left_s() < 2 * _COUNT_AGAIN_S
+            ):
+                return False
+            time.sleep(_COUNT_AGAIN_S)
+        return True
 
     def _will_hardly_end(self, ctx: ActionContext, pod: Obj) -> bool:
         import pymysql

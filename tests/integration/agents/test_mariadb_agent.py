@@ -400,7 +400,7 @@ def connect_if_possible(server: Server) -> Any:
         return None
 
 
-def test_a_server_without_free_connections_is_told_of_and_not_recovered(
+def test_a_server_without_free_connections_is_recovered_only_if_its_disk_hangs(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:
     agent, ctx, now = monitored(context, params)
@@ -413,6 +413,9 @@ def test_a_server_without_free_connections_is_told_of_and_not_recovered(
         result = agent.perform("monitor", ctx)
         assert (result.rc, result.heard) == (Ocf.DEGRADED, True)
         assert "has no connection left" in result.reason
+        result = agent.perform("monitor", replace(ctx, blocked_s=lambda *_: 60.0))
+        assert result.rc is Ocf.ERR_GENERIC
+        assert "waits for a disk that does not answer" in result.reason
     finally:
         for connection in held:
             connection.close()
