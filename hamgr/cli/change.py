@@ -118,7 +118,7 @@ def preview(store: Store, change: Change) -> Preview:
         return Preview(cluster_file, before, told)
     seen = live.foresee(cluster_file)
     forgets = live.overrides.beyond(live.overrides.of_configured(cluster_file.to_live_cib()))
-    return Preview(cluster_file, before, told, seen, what_happens(seen, live.usual_ms()), forgets)
+    return Preview(cluster_file, before, told, seen, what_happens(seen, live.usual_ms(), live.warm()), forgets)
 
 
 def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT, wait_s: float | None = None) -> int:

@@ -68,7 +68,9 @@ def advice(store: Store, node: str) -> Advice:
     stranded = {name: {other: live.obstacle(name, other, emptied) for other in others} for name in nowhere}
     stay = (whole_of(cib, name) for name in here if node in seen.places.get(name, {}))
     staying = tuple(dict.fromkeys(whole.id for whole in stay if whole is not None))
-    return Advice(node, what_happens(seen, live.usual_ms()), seen, stranded, _foreign_pods(store, node), staying)
+    return Advice(
+        node, what_happens(seen, live.usual_ms(), live.warm()), seen, stranded, _foreign_pods(store, node), staying
+    )
 
 
 def _on(node: str, live: Live) -> list[str]:

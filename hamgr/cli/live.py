@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
+from hamgr.api.status import StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone
 from hamgr.cib.scores import INFINITY
@@ -36,6 +37,7 @@ class Live:
     state: ClusterState
     dc: str
     now: int
+    status: StatusDoc = field(default_factory=lambda: StatusDoc(""))
 
     @property
     def overrides(self) -> Overrides:
@@ -90,6 +92,12 @@ class Live:
             if not isinstance(top, Clone) and all(f"{part} start" in took for part in self.parts(top.id))
         }
 
+    def warm(self) -> dict[str, set[str]]:
+        """Of each resource that runs in pods, the nodes on which all of these have a warm standby."""
+        made = {one.id for one in primitives(self.cib()) if values_of(one).keys() & MAKE_PODS}
+        found = {top.id: [set(leaf.warm) for leaf in top.leaves() if leaf.id in made] for top in self.status.resources}
+        return {name: set.intersection(*nodes) for name, nodes in found.items() if nodes}
+
     def parts(self, name: str) -> tuple[str, ...]:
         """The primitives that a resource consists of; itself where it is one."""
         return parts(self.cib(), name)
@@ -122,6 +130,15 @@ class Live:
             raise CommandError(unknown("node", name, known), Exit.NO_HOST)
 
 
+def published(store: Store) -> StatusDoc:
+    """The leader's status; an empty one where none can be read. Raises StoreUnavailable."""
+    entry = store.get("status")
+    try:
+        return StatusDoc.from_value(None if entry is None else entry.value)
+    except ValueError:  # the leader writes it anew
+        return StatusDoc("")
+
+
 def read_live(store: Store) -> Live:
     """Read the running cluster. Raises CommandError, StoreUnavailable."""
     applied, leader, snapshot = store.get(CONFIG), store.get("leader"), store.read(STATE)
@@ -129,4 +146,4 @@ def read_live(store: Store) -> Live:
         raise CommandError("no cluster file has been applied yet: hamgr apply -f FILE", Exit.CONFIG)
     cluster_file = parse_cluster_file(str(applied.value.get("text", "")), "the applied cluster file")
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
-    return Live(applied.value, cluster_file, recorded(snapshot), dc, int(time.time()))
+    return Live(applied.value, cluster_file, recorded(snapshot), dc, int(time.time()), published(store))

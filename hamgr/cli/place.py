@@ -99,7 +99,7 @@ def _preview(live: Live, request: Move | Ban) -> tuple[Foresight, str]:
     live.require_node(request.node)
     order = live.overrides.prefer if isinstance(request, Move) else live.overrides.ban
     seen = live.foresee(overrides=order(request.resource, request.node, request.role))
-    return seen, what_happens(seen, live.usual_ms())
+    return seen, what_happens(seen, live.usual_ms(), live.warm())
 
 
 def _is_switchover(live: Live, request: Move | Ban, seen: Foresight) -> bool:

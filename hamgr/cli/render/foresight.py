@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 from hamgr.cli.render.times import span
 from hamgr.controller.state.foresight import Foresight
@@ -22,9 +22,12 @@ _VERBS = {
 _AGAIN = ("move", "recover", "restart")
 
 
-def what_happens(seen: Foresight, usual_ms: Mapping[str, int]) -> str:
-    """A line for each whole that changes; empty: nothing would. usual_ms: how long each was away the last time."""
-    return "\n".join(dict.fromkeys(_lines(seen, usual_ms)))
+def what_happens(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Collection[str]]) -> str:
+    """A line for each whole that changes; empty: nothing would.
+
+    usual_ms: how long each was away the last time. warm: where those that have pods have a warm standby.
+    """
+    return "\n".join(dict.fromkeys(_lines(seen, usual_ms, warm)))
 
 
 def plain(seen: Foresight) -> dict[str, object]:
@@ -32,7 +35,7 @@ def plain(seen: Foresight) -> dict[str, object]:
     return {"changes": [dict(one) for one in seen.told], "interrupts": list(seen.interrupted)}
 
 
-def _lines(seen: Foresight, usual_ms: Mapping[str, int]) -> Iterator[str]:
+def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Collection[str]]) -> Iterator[str]:
     for node in seen.fenced:
         yield f"  {node} is fenced"
     wholes = [one for one in seen.told if "whole" in one]
@@ -45,6 +48,8 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int]) -> Iterator[str]:
         blocked = " (BLOCKED: it cannot be done now)" if one.get("blocked") else ""
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
         away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
+        if away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
+            away += ", or up to 10 s more: no standby is warm there"
         yield f"  {name} {verb}{away}{blocked}"
 
 

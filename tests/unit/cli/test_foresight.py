@@ -7,7 +7,8 @@ from hamgr.controller.state.foresight import Foresight
 
 
 def told(*changes: dict[str, str]) -> str:
-    return what_happens(Foresight((), {}, ("db",), tuple({"whole": "db", **each} for each in changes)), {"db": 7000})
+    seen = Foresight((), {}, ("db",), tuple({"whole": "db", **each} for each in changes))
+    return what_happens(seen, {"db": 7000}, {"db": {"n2"}})
 
 
 def test_a_group_that_gets_a_new_member_is_one_line() -> None:
@@ -17,3 +18,8 @@ def test_a_group_that_gets_a_new_member_is_one_line() -> None:
 
 def test_what_is_stopped_for_good_is_not_away_for_a_while() -> None:
     assert told({"action": "stop", "source": "n1"}) == "  db stops on n1"
+
+
+def test_a_move_takes_longer_where_no_standby_is_warm() -> None:
+    assert told({"action": "move", "source": "n1", "dest": "n2"}).endswith("away for about 7 s")
+    assert told({"action": "move", "source": "n1", "dest": "n3"}).endswith("10 s more: no standby is warm there")
