@@ -50,7 +50,7 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.controller.tree import attributes_of
 from hamgr.executor.operations import Op, OpResult
-from hamgr.executor.sets import scores_of_promoted
+from hamgr.executor.sets import promotion_score, scores_of_promoted
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -264,6 +264,8 @@ class Leader:
     def _perform(self, effect: Effect) -> None:
         match effect:
             case RunOperation(op):
+                if op.task == "promote":
+                    self._forget_lost_scores(base_of(op.name))
                 if op.task == "stop" and self._in_flight.call_off_start(op):
                     text = f"start of {op.name} on {op.node} is called off: it is to be stopped"
                     self._recorder.emit("called_off", text, node=op.node, resource=op.name)
@@ -272,6 +274,11 @@ class Leader:
                 self._executor.cancel_recurring(effect.resource, effect.task, effect.interval_ms, effect.node)
             case FenceNode():
                 self.fences.fence_node(effect.node, effect.why, self._me, delay_s=effect.delay_s)
+
+    def _forget_lost_scores(self, primitive: str) -> None:
+        """A lost master that has a successor is stale: without fencing it may come back, and must not win the role."""
+        for node, scores in self._lost_scores.items():
+            self._lost_scores[node] = {name: score for name, score in scores.items() if base_of(name) != primitive}
 
     def _postpone(self, effects: Iterable[Effect]) -> None:
         """etcd has not taken the records: what has not begun is decided anew; what was ended has still to be ended."""
@@ -322,8 +329,9 @@ class Leader:
                 for resource in running_on(self._cluster.cib(), node, int(self._now())):
                     self._standby_preference.forget_standbys(resource)
                 # Nor is a master to be demoted before its monitor has said anything.
-                scores = self._lost_scores.pop(node, {})
-                self._cluster_state.update(node, partial(history.set_attributes, values=scores))
+                for instance, score in self._lost_scores.pop(node, {}).items():
+                    scored = promotion_score(instance, score)
+                    self._cluster_state.update(node, partial(history.set_attributes, values=scored))
         if {before, now} != UP:
             self._transitions.reschedule(f"node {node} is {BECAME.get(now, now)}")
 

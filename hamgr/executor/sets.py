@@ -167,9 +167,10 @@ def promotion_score(instance: str, score: int | str | None) -> dict[str, str | N
 
 
 def scores_of_promoted(state: NodeState) -> dict[str, str]:
-    """The attributes of a node that are promotion scores of instances which are on record as promoted there."""
-    names = (name for entry in state.resources if was_promoted(entry) for name in promotion_score(entry.id, None))
-    return {name: state.attributes[name] for name in names if name in state.attributes}
+    """The promotion score of each instance that is on record as promoted on a node, and has one."""
+    promoted = (entry.id for entry in state.resources if was_promoted(entry))
+    names = ((instance, name) for instance in promoted for name in promotion_score(instance, None))
+    return {instance: state.attributes[name] for instance, name in names if name in state.attributes}
 
 
 def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:

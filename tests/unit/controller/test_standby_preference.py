@@ -205,3 +205,24 @@ def test_a_master_whose_node_is_back_unfenced_stays_promoted_and_is_monitored_ag
     world.rest()
     assert world.done == []
     assert ("db:0", node) in [(op.name, op.node) for op in world.executor.recurring()]
+
+
+def test_but_not_where_another_was_promoted_meanwhile_for_want_of_fencing() -> None:
+    world = at_rest("""cluster: test
+nodes: [n1, n2, n3]
+options: {stonith-enabled: false}
+resources:
+  - clone: a
+    promotable: true
+    meta: {globally-unique: true, clone-max: 3, clone-node-max: 1}
+    of: {id: db, agent: dummy, params: {promotion_score: 5}, operations: {monitor: {interval: 10s}}}
+""")
+    ((stale, node),) = world.promoted
+    world.lose(node)
+    for _ in range(10):
+        world.advance(1)
+    world.rest()
+    world.done.clear()
+    world.join(node)
+    world.rest()
+    assert world.done == [f"demote {stale}"]
