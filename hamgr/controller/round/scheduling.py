@@ -119,6 +119,7 @@ class Scheduling:
         why = self._settle()
         self._transitions.last = transition
         self._refusals.settle(transition)
+        self._timing.note_answer(transition)
         if not _is_something(transition):
             log.debug("nothing_to_do", why=why)
             return None

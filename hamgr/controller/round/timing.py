@@ -48,7 +48,9 @@ class Timing:
         self._transitions = parts.transitions
         self._refusals = refusals
         self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
-        self._started_by: dict[tuple[str, str], _Orders] = {}  # the same, of starts: what was in force when they began
+        self._started_by: dict[
+            tuple[str, str], _Orders
+        ] = {}  # the same, of starts: `_orders` when they were last wanted
 
     def question(self) -> Cib:
         """What the scheduler is asked about: the records, with what is under way as it will turn out."""
@@ -85,6 +87,16 @@ class Timing:
         walked = serving_on(whole, beside(walked, busy), soon, self._is_sound)
         return monitors_last(walked, self._cluster.agents), then
 
+    def note_answer(self, whole: Transition) -> None:
+        """What operators have ordered so far does not concern the starts under way that it leaves alone; but for a
+        new move, whose node may yet become usable."""
+        stopped = {(action.entry, action.node) for action in whole.actions if action.task == "stop"}
+        configuration, overrides = self._orders()
+        for where in self._started_by.keys() - stopped:
+            known = self._started_by[where][1].locations
+            kept = {key: one for key, one in overrides.locations.items() if one.score < 0 or known.get(key) == one}
+            self._started_by[where] = configuration, replace(overrides, locations=kept)
+
     def note_begun(self, transition: Transition) -> None:
         """Which of its stops are those of replicas: once the master is demoted, the records do not tell. And by
         which orders its starts are made."""
@@ -105,8 +117,9 @@ class Timing:
             then, now = self._started_by.get((start.entry, start.node)), self._orders()
             if then is None or history.is_outdated(self._cluster_state.state(start.node), start.entry):
                 return True
-            before, after = (overrides.apply(configuration) for configuration, overrides in (then, now))
-            return is_about(start, before, after, self._states())
+            at = self._parts.now()  # what has run out by itself is no order
+            before, after = (overrides.expire(at).apply(configuration) for configuration, overrides in (then, now))
+            return is_about(base_of(start.resource), before, after)
 
         if not (operations := self._transitions.left_operations):
             return []

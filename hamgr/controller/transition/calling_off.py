@@ -12,10 +12,10 @@ from collections.abc import Callable, Collection, Iterable
 from hamgr.cib.digest import restart_digest
 from hamgr.cib.history import is_active
 from hamgr.cib.instances import base_of, number_of
-from hamgr.cib.model import Cib, Location, NodeState
+from hamgr.cib.model import Cib, Colocation, Location, NodeState, Order
 from hamgr.cib.records import replace
 from hamgr.controller.transition.beside import to_recover
-from hamgr.controller.transition.ties import in_line_with, needed_by
+from hamgr.controller.transition.ties import bound_to, needed_by
 from hamgr.controller.tree import tree
 from hamgr.scheduler.transition import GraphAction, Transition
 
@@ -47,24 +47,34 @@ def called_off(
     return [each for each in starts if ("stop", each.entry, each.node) in planned and is_wanted(each)]
 
 
-def is_about(start: GraphAction, before: Cib, after: Cib, states: Collection[NodeState]) -> bool:
-    """Whether a change of the configuration, overrides included, is a reason to stop what is being started.
+def is_about(resource: str, before: Cib, after: Cib) -> bool:
+    """Whether a change of the configuration, overrides included, may be the reason why a resource is to be stopped.
 
-    Not what is about other resources or nodes, nor a constraint that has gone: a ban may run out by itself.
+    Not where it is only about what no constraint ties it to, or the definition of something that it does not need.
     """
-    own = base_of(start.resource)
-    needed = needed_by(after, own)
-    nodes = {state.name for state in states if any(base_of(e.id) in needed and is_active(e) for e in state.resources)}
-    unrelated = {part.id for top in after.resources for part in tree(top)} - in_line_with(after, [own])
+    needed = needed_by(after, resource)
+    unrelated = {part.id for cib in (before, after) for top in cib.resources for part in tree(top)}
+    unrelated -= bound_to(before, [resource]) | bound_to(after, [resource])
     added = (each for each in after.constraints if each not in before.constraints)
+    removed = (each for each in before.constraints if each not in after.constraints)
     return (
-        own not in needed  # it has left the file
+        resource not in needed  # it has left the file
         or any(top not in before.resources for top in after.resources if top.id in needed)
-        or any(node not in before.nodes for node in after.nodes if node.name in (start.node, *nodes))
-        or any(not (isinstance(each, Location) and each.rsc in unrelated) for each in added)
-        or all(node.name != start.node for node in after.nodes)
-        or replace(after, resources=before.resources, nodes=before.nodes, constraints=before.constraints) != before
+        or not all(unrelated.issuperset(_named(each)) for each in (*added, *removed))
+        or replace(after, resources=before.resources, constraints=before.constraints) != before
     )
+
+
+def _named(constraint: object) -> tuple[str, ...]:
+    """The resources that it is about; an empty name stands for those of a pattern, of sets, or of a ticket."""
+    match constraint:
+        case Location():
+            return (constraint.rsc,)
+        case Colocation():
+            return constraint.rsc, constraint.with_rsc
+        case Order():
+            return constraint.first, constraint.then
+    return ("",)
 
 
 def _is_reload(start: GraphAction, again: GraphAction, force_restart: Callable[[str], str | None]) -> bool:

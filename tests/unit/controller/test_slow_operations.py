@@ -571,6 +571,29 @@ def test_nor_for_another_resource_once_a_better_node_is_free_again(what: str) ->
     assert day.slow_ops[0] in day.executor.busy()
 
 
+@pytest.mark.parametrize("what", ["ban", "enable"])
+def test_nor_later_on_for_an_order_that_has_left_it_alone(what: str) -> None:
+    day = in_a_slow_start("timeout 30s")
+    third = min({"n2", "n3"} - {day.slow_ops[0].node})
+    day.order("ban", resource="a", node=third) if what == "ban" else day.order(
+        "target-role", resource="a", role="Started"
+    )
+    for _ in range(20):
+        day.rest()
+        day.advance(5)
+        day.leave("event")
+    assert day.trace == []
+
+
+def test_a_move_that_is_cleared_calls_off_its_start() -> None:
+    day = day_with("group", "location: {resource: a, node: n1, score: 5000}")
+    day.order("move", resource="a", node="n2")
+    day.hold("start db")
+    day.order("clear", resource="a")
+    day.rest()
+    assert day.where("db") == ["n1"]
+
+
 def test_a_move_calls_it_off_once_its_node_can_be_used() -> None:
     day = day_with("group")
     (node,) = day.where("db")
