@@ -16,6 +16,7 @@ from hamgr.cib.scores import INFINITY
 from hamgr.cli.cluster_file import parse_cluster_file
 from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
+from hamgr.cli.last_status import last_status
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.placement.bars import bar_id
 from hamgr.controller.state.cluster_state import STATE, ClusterState, recorded
@@ -130,15 +131,6 @@ class Live:
             raise CommandError(unknown("node", name, known), Exit.NO_HOST)
 
 
-def published(store: Store) -> StatusDoc:
-    """The leader's status; an empty one where none can be read. Raises StoreUnavailable."""
-    entry = store.get("status")
-    try:
-        return StatusDoc.from_value(None if entry is None else entry.value)
-    except ValueError:  # the leader writes it anew
-        return StatusDoc("")
-
-
 def read_live(store: Store) -> Live:
     """Read the running cluster. Raises CommandError, StoreUnavailable."""
     applied, leader, snapshot = store.get(CONFIG), store.get("leader"), store.read(STATE)
@@ -146,4 +138,4 @@ def read_live(store: Store) -> Live:
         raise CommandError("no cluster file has been applied yet: hamgr apply -f FILE", Exit.CONFIG)
     cluster_file = parse_cluster_file(str(applied.value.get("text", "")), "the applied cluster file")
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
-    return Live(applied.value, cluster_file, recorded(snapshot), dc, int(time.time()), published(store))
+    return Live(applied.value, cluster_file, recorded(snapshot), dc, int(time.time()), last_status(store))

@@ -14,8 +14,8 @@ from hamgr.api.requests import Switched, Switchover
 from hamgr.api.status import RESOURCE_DEGRADED, StatusDoc
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cli.exits import CommandError
+from hamgr.cli.last_status import last_status
 from hamgr.cli.leader_client import ask_through
-from hamgr.cli.live import published
 from hamgr.cli.output import TEXT
 from hamgr.executor.sets import is_in_step
 from hamgr.store.eventlog import read_events
@@ -29,7 +29,7 @@ _WHOLE_S = 1.0
 def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, float | None]:
     """Order it and wait until the set is whole again; people are told as it goes. With the answer, for how many seconds
     nobody took writes. Raises CommandError, StoreError."""
-    began, before, earlier = time.time(), published(store), _undone(store)
+    began, before, earlier = time.time(), last_status(store), _undone(store)
     answer = ask_through(store, order)
     if output == TEXT:
         click.echo(f"{answer.instance} on {answer.node} is to be promoted")
@@ -46,12 +46,12 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
             click.echo(told)
         answer = done
     away_s = _outage_s(store, answer, began)
-    while behind := not_in_step(before, published(store), base_of(answer.instance)):
+    while behind := not_in_step(before, last_status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
             told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
             raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
         time.sleep(_LOOK_S)
-    if trouble := new_trouble(before, published(store), answer):
+    if trouble := new_trouble(before, last_status(store), answer):
         raise CommandError(f"{answer.instance} on {answer.node} is promoted, but {trouble}", Exit.ERROR)
     if output == TEXT:
         away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
@@ -91,7 +91,7 @@ def _promoted(
     ran, whole_at = _running(before), inf
     former = {order.before, order.instance, *(each.instance for each in _masters(before, order))}
     while time.monotonic() < deadline:
-        doc = published(store)
+        doc = last_status(store)
         masters = _masters(doc, order)
         others = (each for each in masters if each.instance not in former)
         found = order if order in masters else next(others, None)
@@ -138,7 +138,7 @@ def _refused(store: Store, order: Switched, since: float) -> str:
     ours = (event for _, event in reversed(_events(store, since)) if base_of(event.resource) == base_of(order.instance))
     if told := next((event.text for event in ours if event.code == "refused"), ""):
         return told
-    doc = published(store)
+    doc = last_status(store)
     clones = {top.id for top in doc.resources for leaf in top.leaves() if leaf.id == order.instance}
     return next((f.text for f in doc.findings if f.code == "resource-unpromoted" and f.resource in clones), "")
 
