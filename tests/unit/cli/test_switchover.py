@@ -22,7 +22,7 @@ def test_a_refusal_of_another_set_is_not_given_as_the_reason(monkeypatch: pytest
     monkeypatch.setattr(switching, "_events", lambda *_: events)
     clone = ResourceStatus("stuck-set", children=(ResourceStatus("stuck:1"),))
     standing = Finding("resource-unpromoted", "a disk is awaited", resource=clone.id)
-    monkeypatch.setattr(switching, "_status", lambda _: StatusDoc("test", resources=(clone,), findings=(standing,)))
+    monkeypatch.setattr(switching, "last_status", lambda _: StatusDoc("test", resources=(clone,), findings=(standing,)))
     store: Any = None
     assert switching._refused(store, Switched("stuck:1", "n2", ""), 0.0) == "a disk is awaited", "it is no news"
     assert switching._refused(store, Switched("db:1", "n2", "db:0"), 0.0) == "commits wait for a replica"
@@ -48,7 +48,7 @@ def test_all_that_were_in_step_are_waited_for_and_no_others() -> None:
 def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: pytest.MonkeyPatch) -> None:
     old, new = (Event(at, "refused", f"{at} reason", resource="db:0", data={"undone": True}) for at in ("old", "new"))
     monkeypatch.setattr(switching, "_events", lambda *_: [(0.0, old), (1.0, new)])
-    monkeypatch.setattr(switching, "_status", lambda _: status("", ""))
+    monkeypatch.setattr(switching, "last_status", lambda _: status("", ""))
     store: Any = None
     with pytest.raises(CommandError, match="all is as it was: new reason"):
         switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), status("", ""), [old])
@@ -65,7 +65,7 @@ def test_the_wait_is_for_the_clients_and_not_for_a_slow_start_of_something_else(
         ResourceStatus("disk:2", pending="Starting"),
     )
     under_way: Any = object()
-    monkeypatch.setattr(switching, "_status", lambda _: StatusDoc("test", resources=leaves, transition=under_way))
+    monkeypatch.setattr(switching, "last_status", lambda _: StatusDoc("test", resources=leaves, transition=under_way))
     monkeypatch.setattr(switching, "_WHOLE_S", 0.0)
     store: Any = None
     order = Switched("db:1", "n1", "db:0")
@@ -78,7 +78,7 @@ def test_the_wait_ends_when_another_instance_is_promoted_in_its_place(monkeypatc
     def switch(*, accept_loss: bool) -> Switched:
         promoted = StatusDoc("test", resources=(ResourceStatus("db:2", role="Promoted", nodes=("n2",)),))
         seen = iter([StatusDoc("test")])
-        monkeypatch.setattr(switching, "_status", lambda _: next(seen, promoted))
+        monkeypatch.setattr(switching, "last_status", lambda _: next(seen, promoted))
         return switching.switch(store, Switchover("db", "n1", 0.1, accept_loss), "text")[0]
 
     store: Any = None
