@@ -95,7 +95,7 @@ class Live:
 
     def warm(self) -> dict[str, set[str]]:
         """Of each resource that runs in pods, the nodes on which all of these have a warm standby."""
-        made = {one.id for one in primitives(self.cib()) if values_of(one).keys() & MAKE_PODS}
+        made = self._making_pods()
         found = {top.id: [set(leaf.warm) for leaf in top.leaves() if leaf.id in made] for top in self.status.resources}
         return {name: set.intersection(*nodes) for name, nodes in found.items() if nodes}
 
@@ -105,10 +105,13 @@ class Live:
 
     def pods(self) -> Iterator[str]:
         """The names of the pods that instances run in."""
-        made = {one.id for one in primitives(self.cib()) if values_of(one).keys() & MAKE_PODS}
+        made = self._making_pods()
         for name, nodes in self.places().items():
             if base_of(name) in made:
                 yield from (pod_name(name, node) for node in nodes)
+
+    def _making_pods(self) -> set[str]:
+        return {one.id for one in primitives(self.cib()) if values_of(one).keys() & MAKE_PODS}
 
     def found(self) -> dict[str, str]:
         """Why hamgr has made constraints of its own, by their ids: what it has found in Kubernetes."""

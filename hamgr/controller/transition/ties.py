@@ -38,17 +38,20 @@ def in_line_with(
     tops = _tops(cib)
     places = _places(names, tops)
     needs = [each for each in cib.constraints if isinstance(each, by) and _is_need(each, optional=optional)]
-    both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
     waiting = with_what_waits(list(_ties(needs, tops)), places)
-    return _names(cib, waiting | with_what_precedes(list(_ties(both_ways, tops)), places))
+    return _names(cib, waiting | _with_needed(needs, tops, places))
 
 
 def needed_by(cib: Cib, name: str) -> set[str]:
     """That resource, and those that it has to be stopped for."""
     tops = _tops(cib)
     needs = (each for each in cib.constraints if _is_need(each, optional=False))
+    return _names(cib, _with_needed(needs, tops, _places([name], tops)))
+
+
+def _with_needed(needs: Iterable[object], tops: _Tops, places: set[int]) -> set[int]:
     both_ways = (each for each in needs if not isinstance(each, Order) or _holds_both_ways(each))
-    return _names(cib, with_what_precedes(list(_ties(both_ways, tops)), _places([name], tops)))
+    return with_what_precedes(list(_ties(both_ways, tops)), places)
 
 
 def ordered_after(cib: Cib, names: Iterable[str], then: str, kind: str = "") -> dict[str, set[str]]:
