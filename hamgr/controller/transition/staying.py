@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from hamgr.cib import history
-from hamgr.cib.model import Cib, Location
+from hamgr.cib.model import Cib, Colocation, Location
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import tree, whole_of
@@ -45,7 +45,7 @@ def staying(
             continue
         elif not does(transition, "promote", others):  # nor for one that has yet to be started
             why = f"{master.instance} stays promoted until another instance can take over"
-            tries = [_scored(_unbound(cib, master), others, -INFINITY)]
+            tries = [_scored(_unbound(cib, master, but_needs=True), others, -INFINITY)]
         elif does(transition, "promote", behind):
             why = f"{master.instance} stays promoted until {', '.join(peer.instance for peer in behind)} is in step"
             tries = [_scored(cib, behind, -INFINITY), _scored(_unbound(cib, master), others, -INFINITY)]
@@ -138,12 +138,19 @@ def _scored(cib: Cib, peers: Iterable[Peer], score: int) -> Cib:
     return scored(cib, ((peer.instance, peer.node) for peer in peers), score)
 
 
-def _unbound(cib: Cib, master: Peer) -> Cib:
-    """Without the locations of a set's role, and those that drive its master from its node."""
+def _unbound(cib: Cib, master: Peer, *, but_needs: bool = False) -> Cib:
+    """Without the locations and colocations of a set's role, and the locations that drive its master from its node.
+
+    but_needs: the role still goes with what it has to be with, which may be nowhere.
+    """
     whole = whole_of(cib, master.instance)
     ids = set() if whole is None else {part.id for part in tree(whole)}
 
-    def binds(one: Location) -> bool:
-        return one.rsc in ids and (one.role == PROMOTED or (one.node == master.node and one.score < 0))
+    def binds(one: object) -> bool:
+        if isinstance(one, Colocation):
+            return one.rsc in ids and one.rsc_role == PROMOTED and not (but_needs and one.score >= INFINITY)
+        if isinstance(one, Location):
+            return one.rsc in ids and (one.role == PROMOTED or (one.node == master.node and one.score < 0))
+        return False
 
-    return replace(cib, constraints=tuple(c for c in cib.constraints if not (isinstance(c, Location) and binds(c))))
+    return replace(cib, constraints=tuple(one for one in cib.constraints if not binds(one)))

@@ -37,6 +37,7 @@ _BANS = frozenset(
     }
 )
 _STEPS = _BANS | {
+    "for-the-role",
     "location",
     "no-shuffle",
     "promotion-preference",

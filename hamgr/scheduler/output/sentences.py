@@ -67,6 +67,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "clone-node-max": lambda r: "another instance is there already (clone-node-max)",
     "failed-stop": lambda r: "its stop failed there",
     "fatal-error": lambda r: "an error that would be the same everywhere: not configured as its agent needs it",
+    "for-the-role": lambda r: "a colocation wants the promoted role there, and no other instance is there",
     "hard-error": lambda r: "an error that lasts: its agent cannot run it there",
     "health": lambda r: f"the node's health ({r.data['constraint']})",
     "location": lambda r: f"constraint {r.data['constraint']}",

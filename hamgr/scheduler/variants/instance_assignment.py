@@ -10,7 +10,7 @@ from hamgr.cib.instances import NO_SHUFFLE
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
-from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNPROMOTED, Variant
+from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 
@@ -194,6 +194,7 @@ def _assign_instance(
     if child.placing.allocating:
         return False
     _copy_colocations(clone, child, all_colocations)
+    _draw_to_the_role(work, clone, child)
     if preferred is not None and child.allowed.get(preferred, -INFINITY) < 0:
         return False
     for node in list(child.allowed):
@@ -233,16 +234,56 @@ def draws_the_role(clone: Resource, constraint: Colocation) -> bool:
     return constraint.primary_role == PROMOTED and not is_preference(clone, constraint)
 
 
+def binding_the_role(clone: Resource) -> list[Colocation]:
+    """The mandatory colocations of a replicated set's role, with what has been assigned."""
+    if not is_true(clone.meta.get(NO_SHUFFLE)):
+        return []
+    of_role = (each for each in colocation_scores.with_primaries(clone) if each.dependent_role == PROMOTED)
+    return [each for each in of_role if abs(each.score) >= INFINITY and not each.primary.placing.provisional]
+
+
+def meets(node: Node, constraint: Colocation, *, to_come: bool = False) -> bool:
+    """Whether a node is as a colocation wants it: beside the primary in its role, or with a negative score apart.
+
+    to_come: while no instance of the primary has the role, its first one counts, with which a new set begins.
+    """
+    primary, role = constraint.primary, constraint.primary_role
+    instances = parts.instances(primary) if primary.is_clone() or primary.bundle is not None else [primary]
+    holders = [each for each in instances if role in (UNKNOWN, parts.next_role(each))]
+    if to_come and role == PROMOTED and not holders:
+        holders = sorted(instances, key=parts.number)[:1]
+    places = (_place_for(each, constraint) for each in holders)
+    is_beside = any(colocation_scores.same_value(constraint.attribute, node, each) for each in places if each)
+    return is_beside is (constraint.score > 0)
+
+
+def _place_for(primary: Resource, constraint: Colocation) -> Node | None:
+    """All of a group must be up for what has to be with it, any of it will do otherwise."""
+    is_short = constraint.score >= INFINITY and not all(part.assigned_to for part in primary.leaves())
+    return None if is_short else primary.location(current=False)
+
+
+def _draw_to_the_role(work: WorkingSet, clone: Resource, child: Resource) -> None:
+    """Have an instance of a replicated set prefer the nodes on which alone the role can be, while no other is on one.
+
+    With Pacemaker the role can go without an instance there for ever. What it has to shun keeps them off by itself,
+    once that is there.
+    """
+    is_new = not any(each.running_on for each in clone.children)
+    for constraint in (each for each in binding_the_role(clone) if each.score > 0 or is_new):
+        nodes = [node for node in child.allowed if meets(node, constraint, to_come=is_new)]
+        others = (each for each in clone.children if each is not child)
+        places = {_place_of(each) if each.placing.provisional else each.location(current=False) for each in others}
+        for node in nodes if places.isdisjoint(nodes) else ():
+            node_scores.prefer(work, child, node, INFINITY - 1, "for-the-role")
+
+
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
     stays = is_true(clone.meta.get(NO_SHUFFLE)) and _is_whole(child) and _place_of(child) is not None
     for constraint in colocation_scores.with_primaries(clone):
-        if (
-            stays
-            and constraint.dependent_role == PROMOTED == parts.current_role(child)
-            and is_preference(clone, constraint)
-        ):
-            continue  # the role goes first, if the preference is worth that
+        if stays and constraint.dependent_role == PROMOTED == parts.current_role(child):
+            continue  # the role goes first
         if everything or constraint.score < 0 or constraint.score == INFINITY:
             child.placing.with_primaries.append(constraint)
     for constraint in colocation_scores.with_dependents(clone):

@@ -174,8 +174,13 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
                     child.priority = scores.add(child.priority, score)
                     if work.explain and score < 0 and child.priority < 0:
                         work.because("promotion-barred", child, node, constraint=location.id)
+    binding = instance_assignment.binding_the_role(clone)
+    for constraint in binding:  # Pacemaker forgets them for an instance that is a group
+        if not instance_assignment.meets(node, constraint):
+            child.priority = -INFINITY
+            work.because("promotion-barred", child, node, constraint=constraint.id)
     for constraint in colocation_scores.with_primaries(child):
-        if instance_assignment.is_preference(clone, constraint):
+        if constraint in binding or instance_assignment.is_preference(clone, constraint):
             continue
         before = [part.priority for part in child.with_descendants()]
         work.variants[child.variant].apply_colocation(work, child, constraint.primary, constraint, True)
@@ -196,7 +201,7 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
             continue
         if instance_assignment.is_preference(clone, constraint):
             _add_bonus(clone, constraint)
-        else:
+        elif not is_true(clone.meta.get(NO_SHUFFLE)):
             _follow_primary(work, clone, constraint, placed)
     for constraint in colocation_scores.with_dependents(clone):
         has_a_say = constraint.primary_role == PROMOTED and instance_assignment.draws_the_role(clone, constraint)
@@ -243,12 +248,8 @@ def _add_bonus(clone: Resource, preference: Colocation) -> None:
     With Pacemaker the others are lowered, which can take the role from all instances, and the stickiness of a group
     counts in full. A replicated set does not go without a master for a preference.
     """
-    primary, role = preference.primary, preference.primary_role
-    holders = parts.instances(primary) if primary.is_clone() or primary.bundle is not None else [primary]
-    places = [each.location(current=False) for each in holders if role in (UNKNOWN, parts.next_role(each))]
     for node, score in clone.allowed.items():
-        is_beside = any(colocation_scores.same_value(preference.attribute, node, each) for each in places if each)
-        if is_beside is (preference.score > 0):
+        if instance_assignment.meets(node, preference):
             clone.allowed[node] = scores.add(score, abs(preference.score))
 
 

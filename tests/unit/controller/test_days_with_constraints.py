@@ -169,6 +169,7 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
             }
             if set(NODES) - banned - has_failed - {key[-2:] for key in undo if key.startswith(("standby", "crash"))}:
                 found.append("no database")
+        found += ["the masters are not as their colocation wants"] if is_against_colocation(day, undo) else []
     lines = day.trace[since:]
     causes = [line[3:] for line in lines if line.startswith("--")]
     allowed = len(causes) + 2 * sum(line.endswith(("refused", "fails")) for line in lines)
@@ -191,6 +192,15 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
         if is_plain and touched and not is_due and all(c.startswith(harmless) or c in others for c in causes):
             found.append("the master was disturbed")
     return found
+
+
+def is_against_colocation(day: SetDay, undo: dict[str, object]) -> bool:
+    """Whether masters that must be apart are not, though a replica could take over."""
+    if "with-role: Promoted, score: -INFINITY}" not in day.text or "id: b" not in day.text:
+        return False
+    shared = {node for _, node in day.masters()} & {node for _, node in day.masters("db2")}
+    heirs = [w for w in day.truth if base_of(w[0]) == "db2" and w[0] not in day.behind and w[1] not in shared]
+    return bool(shared and heirs) and not any(key.startswith("cordon") for key in undo)
 
 
 def untruths(day: SetDay, undo: dict[str, object]) -> list[str]:

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
 from fixtures.leader_world import cluster_file, published_by, reporter_of
 
 from hamgr.api import requests as api
@@ -331,3 +332,61 @@ def test_the_role_does_not_flee_from_what_follows_it(circle: tuple[str, ...]) ->
 def test_a_preference_promotes_no_instance_that_its_agent_does_not_offer(node: str) -> None:
     day = SetDay(file_with("pair", prefers(node, 50, "a, role: Promoted")))
     assert [line.partition("@")[0] for line in done(day, "promote")] == ["promote db:0"]
+
+
+def two_sets(score: str, *more: str, standby: tuple[str, ...] = ()) -> SetDay:
+    colocation = f"colocation: {{resource: b, role: Promoted, with: a, with-role: Promoted, score: {score}}}"
+    return day_with("pair", "second set", colocation, *more, standby=standby)
+
+
+def nodes_of_masters(day: SetDay) -> list[str]:
+    day.rest()
+    return [node for name in ("db", "db2") for _, node in day.masters(name)]
+
+
+def test_a_master_that_must_be_apart_from_another_is_not_promoted_beside_it() -> None:
+    day = two_sets("-INFINITY", standby=("n1", "n3"))
+    assert nodes_of_masters(day) == ["n2"]
+    assert any("may not be promoted on n2" in each.text for each in Desk(day).look().findings)
+    day.order("standby", node="n1", on=False)
+    assert nodes_of_masters(day) == ["n2", "n1"]
+
+
+def test_but_it_keeps_its_role_until_a_replica_can_take_over_and_its_disk_stays() -> None:
+    day = two_sets("-INFINITY", standby=("n2", "n3"))
+    assert nodes_of_masters(day) == ["n1", "n1"]
+    ((master, _),) = day.masters("db2")
+    day.order("standby", node="n2", on=False)
+    assert len(done(day, "promote db2")) == 1
+    assert (nodes_of_masters(day), day.where(master)) == (["n1", "n2"], ["n1"])
+
+
+@pytest.mark.parametrize("closed", ["n1", "n2", "n3"])
+@pytest.mark.parametrize(("score", "nodes"), [("-INFINITY", 2), ("INFINITY", 1)])
+def test_new_sets_begin_where_their_masters_may_be(score: str, nodes: int, closed: str) -> None:
+    masters = nodes_of_masters(two_sets(score, prefers(closed, "-INFINITY", "a"), prefers(closed, "-INFINITY", "b")))
+    assert (len(masters), len(set(masters))) == (2, nodes)
+
+
+def test_a_replica_goes_to_the_node_on_which_alone_the_role_can_be() -> None:
+    day = two_sets("INFINITY", prefers("n1", "-INFINITY", "a"), prefers("n1", 50, "b"))
+    assert (nodes_of_masters(day), sorted(day.where("db2:0") + day.where("db2:1"))) == (["n2", "n2"], ["n1", "n2"])
+    day.order("switchover", resource="a")
+    assert nodes_of_masters(day) == ["n3", "n3"]
+
+
+def test_a_role_that_has_to_be_with_another_ends_with_it() -> None:
+    day = two_sets("INFINITY")
+    assert len(nodes_of_masters(day)) == 2
+    day.order("target-role", resource="a", role="Stopped")
+    assert nodes_of_masters(day) == []
+
+
+def test_but_follows_it_only_when_the_replica_there_is_in_step() -> None:
+    day = two_sets("INFINITY", prefers("n1", "-INFINITY", "a"), prefers("n1", "-INFINITY", "b"))
+    day.behind["db2:1"] = "1"
+    day.rest()
+    day.order("switchover", resource="a")
+    assert (nodes_of_masters(day), day.where("svc2")) == (["n3", "n2"], ["n2"])
+    day.behind.clear()
+    assert nodes_of_masters(day) == ["n3", "n3"]
