@@ -226,10 +226,11 @@ def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:
 
 
 def _left_alone(resource: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
-    """What is not managed, told once for the outermost; maintenance is told of nodes and of the cluster."""
+    """What is not managed, told once for the outermost; maintenance is told of nodes and of the cluster, and what is
+    blocked as that: `hamgr manage` would not help it."""
     if not resource.managed and not resource.maintenance and not doc.maintenance:
         told = {node.name for node in doc.nodes if node.maintenance}
-        if any(leaf.nodes and told.isdisjoint(leaf.nodes) for leaf in primitives(resource)):
+        if any(leaf.nodes and not leaf.blocked and told.isdisjoint(leaf.nodes) for leaf in primitives(resource)):
             name = base_of(resource.id)
             text = f"{resource.id} is not managed: nobody recovers it when it fails; `hamgr manage {name}`"
             yield Finding("resource-unmanaged", f"{text} (or is-managed in the cluster file)", resource=resource.id)

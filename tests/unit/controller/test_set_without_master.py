@@ -370,3 +370,11 @@ def test_one_that_is_being_repaired_is() -> None:
     day.sick.add(("db:0", "n2"))
     day.hold("demote db:0")
     assert "resource-failed" in {each.code for each in Desk(day).look().findings}
+
+
+def test_what_is_blocked_is_not_said_to_need_hamgr_manage() -> None:
+    day = SetDay(file_with("group").replace("5s}}", "5s}, operations: {monitor: {interval: 2s, on-fail: block}}}"))
+    day.rest()
+    day.sick.add(("db", day.where("db")[0]))
+    codes = {each.code for each in findings(day).values()}
+    assert codes & {"resource-blocked", "resource-unmanaged"} == {"resource-blocked"}
