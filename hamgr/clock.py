@@ -14,6 +14,15 @@ def boottime() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
+def next_tick(after: float, every_s: float) -> float:
+    """When a lease that was renewed at `after` is to be renewed next, `every_s` later at most; -inf stays -inf.
+
+    So the renewals of one process fall together: gRPC's threads go on looking for work for a second after each request,
+    which costs more than the request.
+    """
+    return after + every_s - after % every_s if after > float("-inf") else after
+
+
 def is_date(seconds: object) -> bool:
     """Whether something that was read as seconds since the epoch can be told as a date."""
     return isinstance(seconds, int | float) and 0 <= seconds < 1e11

@@ -10,10 +10,12 @@ Thread-safe. Do not fork a process that holds an open Connection; starting progr
 
 from __future__ import annotations
 
+import asyncio
 import os
 import threading
 import time
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, TypeVar
 
 # gRPC's C core writes to stderr on its own; what matters of it comes back as exceptions.
@@ -24,7 +26,7 @@ import etcd3.etcdrpc as etcdrpc
 import etcd3.exceptions
 import etcd3.utils
 import grpc
-from grpc.experimental import ChannelOptions
+import grpc.aio
 
 from hamgr.clock import boottime
 from hamgr.store.config import Address, StoreConfig
@@ -37,6 +39,7 @@ from hamgr.store.errors import (
     StoreError,
     StoreUnavailable,
 )
+from hamgr.store.streams import Stream
 
 T = TypeVar("T")
 
@@ -51,7 +54,6 @@ CHANNEL_OPTIONS = (
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.max_receive_message_length", 64 << 20),
-    (ChannelOptions.SingleThreadedUnaryStream, 1),  # a watch costs a fifth: its thread wakes up less, and has no second
 )
 AVOID_FAILED_S = 2.0
 PAUSE_S = 0.05
@@ -172,26 +174,12 @@ class Connection:
         """
         self._take_renewed_certificates()
         address = self.config.addresses[index % len(self._endpoints)]
-        endpoint = Endpoint(address, self._credentials, 0.0)
-        client = etcd3.MultiEndpointEtcd3Client([endpoint], timeout=self.config.attempt_timeout_s)
-        try:
-            self._authorize(client)
-            follow = endpoint.channel.unary_stream(
-                "/etcdserverpb.Watch/Watch", etcdrpc.WatchRequest.SerializeToString, etcdrpc.WatchResponse.FromString
-            )
-            answers = follow(_watch_request(prefix, revision), metadata=client.metadata)
-        except BaseException as error:
-            endpoint.close()
-            if isinstance(error, grpc.RpcError):
-                raise _translated(error, self.config) from None
-            raise
-        stream = threading.Thread(target=_pass_on, args=(answers, tell), name=f"stream {prefix}", daemon=True)
-        stream.start()
+        request = _watch_request(prefix, revision)
+        stream = Stream(partial(_follow, address, self._credentials, request, self._metadata(), tell))
 
         def end() -> None:
             self._streams.discard(end)
-            endpoint.close()  # not `answers.cancel()`: its end would not be read, and the connection kept for ever
-            stream.join(END_S)
+            stream.end(END_S)
 
         with self._lock:
             self._streams.add(end)
@@ -285,6 +273,12 @@ class Connection:
             self._token = token
         client.metadata = (("token", token),) if token else None
 
+    def _metadata(self) -> Any:
+        """What authorizes a stream. Raises as `call` does."""
+        if self.config.user is None:
+            return None
+        return self.call(lambda client: client.metadata, linearizable=False)[0]
+
     def _forget_token(self) -> None:
         with self._lock:
             self._token = None
@@ -356,18 +350,28 @@ def _watch_request(prefix: str, revision: int) -> Any:
     return etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(**_below(prefix), start_revision=revision))
 
 
-def _pass_on(answers: Any, tell: Callable[[Any], None]) -> None:
-    """Reads to the stream's end in any case: until then gRPC does not let go of the connection."""
+async def _follow(address: Address, credentials: Any, request: Any, metadata: Any, tell: Callable[[Any], None]) -> None:
+    """One watch, until etcd ends it or it is cancelled."""
     try:
-        for answer in answers:
-            if answer.compact_revision:
-                tell(StoreError(f"etcd has forgotten what was before revision {answer.compact_revision}"))
-            elif answer.canceled:
-                tell(WatchRefused(answer.cancel_reason))
-            else:
-                tell(answer)
+        if address.tls:
+            channel = grpc.aio.secure_channel(address.netloc, credentials, CHANNEL_OPTIONS)
+        else:
+            channel = grpc.aio.insecure_channel(address.netloc, CHANNEL_OPTIONS)
+        async with channel:
+            watch = channel.unary_stream(
+                "/etcdserverpb.Watch/Watch", etcdrpc.WatchRequest.SerializeToString, etcdrpc.WatchResponse.FromString
+            )
+            call = watch(request, metadata=metadata)
+            # Its iterator makes a cycle of references, which would keep the connection until garbage is collected.
+            while (answer := await call.read()) is not grpc.aio.EOF:
+                if answer.compact_revision:
+                    tell(StoreError(f"etcd has forgotten what was before revision {answer.compact_revision}"))
+                elif answer.canceled:
+                    tell(WatchRefused(answer.cancel_reason))
+                else:
+                    tell(answer)
         tell(WatchRefused("the stream has ended"))
-    except Exception as error:  # noqa: BLE001  (whatever the client library raises)
+    except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001  (whatever the client library raises)
         tell(StreamEnded(_details(error)))
 
 

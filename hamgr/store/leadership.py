@@ -23,7 +23,7 @@ from typing import Any
 import structlog
 
 from hamgr.batching import BatchedReads
-from hamgr.clock import boottime
+from hamgr.clock import boottime, next_tick
 from hamgr.store.errors import CompareFailed, Deposed, LeaseLost, StoreError
 from hamgr.store.store import Leased, Store, TxnResult
 from hamgr.store.values import Change, Entry, Json
@@ -113,7 +113,7 @@ class Leadership:
 
     def renews_in_s(self) -> float:
         """Seconds until `renew` talks to etcd again; 0 or less: it is due."""
-        return self._sent + self._ttl_s / RENEWALS_PER_TTL - self._clock()
+        return next_tick(self._sent, self._ttl_s / RENEWALS_PER_TTL) - self._clock()
 
     def confirmed(self) -> bool:
         """Whether etcd itself says now that we lead: a linearizable read, for whoever is about to change something that
@@ -187,7 +187,7 @@ class Leadership:
         return True
 
     def renew(self) -> bool:
-        """To be called in every round of the control loop; talks to etcd when a fifth of the TTL has passed.
+        """To be called in every round of the control loop; talks to etcd once in each fifth of the TTL.
 
         Returns `valid()`. Raises Deposed when the lease or the key is gone. When etcd does not answer, the deadline
         comes nearer, that is all.

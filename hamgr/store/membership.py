@@ -19,7 +19,7 @@ from typing import Any
 import structlog
 
 from hamgr.cib.typed import checked
-from hamgr.clock import boottime, is_date
+from hamgr.clock import boottime, is_date, next_tick
 from hamgr.store.errors import DuplicateMember, LeaseLost, StoreError, StoreUnavailable
 from hamgr.store.store import Leased, Store
 from hamgr.store.values import Entry, Snapshot
@@ -277,7 +277,7 @@ class Membership:
 
     def _keep_renewing(self) -> None:
         interval = self._info.ttl_s / RENEWALS_PER_TTL
-        while not self._stop.wait(max(0.0, self._sent + interval - self._clock())):
+        while not self._stop.wait(max(0.0, next_tick(self._sent, interval) - self._clock())):
             try:
                 self._renew_once(interval)
             except LeaseLost as error:

@@ -7,8 +7,10 @@ call ends within `request_timeout_s` with a result or one of the errors of `hamg
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from math import inf
 from types import MappingProxyType
 from typing import Any
 
@@ -67,6 +69,8 @@ class Store:
         """How often etcd was found to be another one, or at an earlier revision: a backup was restored."""
         self._lock = threading.Lock()
         self._cluster_id = self._revision = 0
+        self._last_read = (0, -inf)  # the revision that it has found, and when it began
+        self._reset_at = 0  # the revision up to which an earlier etcd has used the same numbers
         self._checks = Checks(self, config.silence_s)
 
     def check(self) -> None:
@@ -90,22 +94,30 @@ class Store:
             return ()
         return tuple(sorted({{1: "NOSPACE", 2: "CORRUPT"}.get(alarm.alarm_type, "unknown") for alarm in found}))
 
-    def _note(self, before: int, header: Any) -> None:
-        """Compare an answer with what was known before it was asked for: etcd never goes back by itself."""
+    def last_seen_at(self, revision: int) -> float:
+        """When the last read began (monotonic seconds), if it has found etcd at this revision; else -inf."""
+        found, began = self._last_read
+        return began if found == revision > self._reset_at else -inf
+
+    def _read(self, operation: Callable[[Any], Any], budget_s: float | None = None) -> Any:
+        """etcd's answer, compared with what was known before it was asked for: etcd never goes back by itself."""
+        before, began = self._revision, time.monotonic()
+        response, _ = self.connection.call(operation, budget_s=budget_s)
+        header = response.header
         with self._lock:
             other = self._cluster_id not in (0, header.cluster_id)
             if other or header.revision < before:
                 self.resets += 1
                 log.error("etcd_was_reset", before=before, now=header.revision, other_cluster=other)
-                self._revision = header.revision
+                self._reset_at, self._revision = max(self._reset_at, self._revision), header.revision
             self._cluster_id = header.cluster_id
             self._revision = max(self._revision, header.revision)
+            self._last_read = (header.revision, began)
+        return response
 
     def read(self, prefix: str = "") -> Snapshot:
         """All keys that start with `prefix`, at one revision. Raises StoreUnavailable, StoreAuthError."""
-        full, before = self.config.prefix + prefix, self._revision
-        response, _ = self.connection.call(lambda client: client.get_prefix_response(full))
-        self._note(before, response.header)
+        response = self._read(lambda client: client.get_prefix_response(self.full_key(prefix)))
         return self._snapshot(prefix, response.header.revision, response.kvs)
 
     def read_each(self, prefixes: Collection[str], known: Mapping[str, Entry] | None = None) -> dict[str, Snapshot]:
@@ -113,18 +125,14 @@ class Store:
 
         known: what was read before, with no reset since; what has not changed of it is not decoded again.
         """
-        full, before = [self.config.prefix + prefix for prefix in prefixes], self._revision
-        response, _ = self.connection.call(lambda client: read_prefixes(client, full))
-        self._note(before, response.header)
+        response = self._read(lambda client: read_prefixes(client, map(self.full_key, prefixes)))
         found = zip(prefixes, response.responses, strict=True)
         revision = response.header.revision
         return {prefix: self._snapshot(prefix, revision, each.response_range.kvs, known) for prefix, each in found}
 
     def get(self, key: str, *, budget_s: float | None = None) -> Entry | None:
         """One key; None when it is absent. Raises StoreUnavailable, StoreAuthError."""
-        full, before = self.full_key(key), self._revision
-        response, _ = self.connection.call(lambda client: client.get_response(full), budget_s=budget_s)
-        self._note(before, response.header)
+        response = self._read(lambda client: client.get_response(self.full_key(key)), budget_s)
         return entry_of(response.kvs[0]) if response.kvs else None
 
     def compare_and_put(self, key: str, value: Json | Leased, mod_revision: int) -> int:

@@ -1,8 +1,8 @@
 """Follows a prefix for ever: no single watch is trusted to be alive.
 
 A stream of etcd's can end, can be told that its revision is compacted, and can stay open and say nothing (hung member,
-forbidden prefix). So a thread keeps what it has delivered, resumes at the next revision, and compares with a
-linearizable read every `silence_s`, as a rule one for all watches (`checks`); what the stream missed comes from that.
+forbidden prefix). So a thread keeps what it has delivered, resumes at the next revision, and is held against a
+linearizable read every `silence_s` (`checks`); what the stream missed comes from that.
 """
 
 from __future__ import annotations
@@ -39,15 +39,15 @@ class Watch:
         self._reader = reader
         self._connection = connection
         self._checks = checks
-        self._prefix = since.prefix
+        self.prefix = since.prefix
         self._known: dict[str, Entry] = dict(since.entries)
         self._revision = since.revision
         self._on_change = on_change
         self._stopped = threading.Event()
-        self._inbox: queue.Queue[Any] = queue.Queue()
+        self._inbox: queue.Queue[Any] | None = None  # while a stream stands
         self._member = 0
         self._verified = time.monotonic()
-        self._thread = threading.Thread(target=self._run, name=f"watch {self._prefix or '/'}", daemon=True)
+        self._thread = threading.Thread(target=self._run, name=f"watch {self.prefix or '/'}", daemon=True)
         self._thread.start()
 
     @property
@@ -55,19 +55,25 @@ class Watch:
         """Everything up to this revision has been delivered."""
         return self._revision
 
-    def age_s(self) -> float:
-        """Seconds since the watch's picture was last compared with etcd by a linearizable read."""
-        return time.monotonic() - self._verified
+    def verified_at(self) -> float:
+        """When a linearizable read last showed that the watch has all that etcd has, in monotonic seconds."""
+        return max(self._verified, self._reader.last_seen_at(self._revision))
+
+    def check(self, check: Check) -> None:
+        """Have it compared with what etcd has, in its own thread."""
+        if (inbox := self._inbox) is not None:  # else it is reading for itself
+            inbox.put(check)
 
     def stop(self) -> None:
         """End the watch; no callback runs after this returns (unless called from the callback itself)."""
         self._stopped.set()
-        self._inbox.put(StreamEnded("the watch is stopped"))
+        if (inbox := self._inbox) is not None:
+            inbox.put(StreamEnded("the watch is stopped"))
         if threading.current_thread() is not self._thread:
             self._thread.join()
 
     def _run(self) -> None:
-        with self._checks.told_to(lambda check: self._inbox.put(check), self._prefix):
+        with self._checks.of(self):
             self._follow()
 
     def _follow(self) -> None:
@@ -79,9 +85,9 @@ class Watch:
             except StoreClosed:
                 return
             except StoreError as error:
-                log.warning("watch_interrupted", prefix=self._prefix, error=str(error))
+                log.warning("watch_interrupted", prefix=self.prefix, error=str(error))
             except Exception:  # whatever the client library raises must not end the watch
-                log.warning("watch_interrupted", prefix=self._prefix, exc_info=True)
+                log.warning("watch_interrupted", prefix=self.prefix, exc_info=True)
             self._member += 1
             self._catch_up_after_interruption()
 
@@ -94,7 +100,7 @@ class Watch:
     def _catch_up_after_interruption(self) -> None:
         while not self._stopped.is_set():
             try:
-                self._compare(self._read())
+                self._compare(*self._read())
                 return
             except StoreClosed:
                 self._stopped.set()
@@ -105,31 +111,33 @@ class Watch:
         """Deliver events of one stream until it ends, fails or is caught missing something."""
         inbox: queue.Queue[Any] = queue.Queue()
         config = self._connection.config
-        end = self._connection.watch(self._member, config.prefix + self._prefix, self._revision + 1, inbox.put)
+        end = self._connection.watch(self._member, config.prefix + self.prefix, self._revision + 1, inbox.put)
         try:
             if _next(inbox, config.attempt_timeout_s) is None:
                 raise StoreError(f"no member of etcd has begun the watch within {config.attempt_timeout_s:g} s")
             self._inbox = inbox
-            heard = True
+            heard_at = time.monotonic()
             while not self._stopped.is_set():
-                remaining = config.silence_s - self.age_s()
-                message = _next(inbox, remaining) if remaining > 0 else self._read()
-                if isinstance(message, Check):
-                    if remaining > 0 and (message.snapshot.revision < self._revision or message.began < self._verified):
-                        continue  # we know more than was known when it was asked for
-                    missed = self._compare(message)
-                    if missed and not heard:
-                        return
-                    heard = False
-                elif message is not None:
-                    heard = True
+                message = _next(inbox)
+                if not isinstance(message, Check):
+                    heard_at = time.monotonic()
                     self._deliver_events(message.events)
+                elif self._has_missed(message) and message.began - heard_at > config.silence_s:
+                    return
         finally:
+            self._inbox = None
             end()
 
-    def _read(self) -> Check:
+    def _has_missed(self, check: Check) -> bool:
+        if check.began < self._verified:
+            return False
+        if check.snapshot is None or check.snapshot.revision < self._revision:  # outdated, or etcd has gone back
+            return self._compare(*self._read())
+        return self._compare(check.snapshot, check.began)
+
+    def _read(self) -> tuple[Snapshot, float]:
         began = time.monotonic()
-        return Check(self._reader.read(self._prefix), began)
+        return self._reader.read(self.prefix), began
 
     def _deliver_events(self, events: Iterable[Any]) -> None:
         skip = len(self._connection.config.prefix)
@@ -145,9 +153,9 @@ class Watch:
             # The header's revision may be ahead of events still to come: resume after the last one seen.
             self._deliver(changes, max(event.kv.mod_revision for event in news))
 
-    def _compare(self, check: Check) -> bool:
+    def _compare(self, snapshot: Snapshot, began: float) -> bool:
         """Deliver what the stream has missed. True: there was something, so the stream is broken or late."""
-        snapshot, self._verified = check.snapshot, check.began
+        self._verified = began
         if snapshot.revision < self._revision:  # read after what we know: etcd has gone back, by a restored backup
             self._deliver(difference(self._known, snapshot.entries), snapshot.revision)
             self._revision = snapshot.revision
@@ -168,10 +176,10 @@ class Watch:
         try:
             self._on_change(changes, revision)
         except Exception:  # one odd change must not end the watch
-            log.error("watch_callback_failed", prefix=self._prefix, exc_info=True)
+            log.error("watch_callback_failed", prefix=self.prefix, exc_info=True)
 
 
-def _next(inbox: queue.Queue[Any], timeout_s: float) -> Any:
+def _next(inbox: queue.Queue[Any], timeout_s: float | None = None) -> Any:
     """What comes next; None: nothing in time. Raises what has ended the stream."""
     try:
         message = inbox.get(timeout=timeout_s)

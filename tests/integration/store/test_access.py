@@ -340,6 +340,9 @@ def test_a_watch_that_has_ended_leaves_no_connection_behind(tls_server: EtcdServ
 
     store = Store(settings(tls_server, ca=certificates.ca))
     snapshot = store.read("w/")
+    read = threading.Event()
+    store.connection.watch(0, "other", snapshot.revision, lambda _answer: read.set())
+    assert read.wait(5)  # the thread that reads streams has sockets of its own
     before = sockets()
     watch = store.watch(snapshot, lambda *_: None)
     wait_until(lambda: sockets() - before, 5)

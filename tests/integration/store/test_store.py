@@ -1,16 +1,19 @@
 """Reads, compares and watches against real etcd, including one that crashes, hangs, restarts and compacts."""
 
+import asyncio
 import json
+import re
 import subprocess
 import threading
+import time
 import urllib.request
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import pytest
 from fixtures.etcd import EtcdServer
 from fixtures.waiting import wait_until
 
-from hamgr.store import Change, CompareFailed, Store, StoreUnavailable
+from hamgr.store import Change, CompareFailed, Store, StoreUnavailable, streams
 from hamgr.store.store import MAX_OPERATIONS
 
 pytestmark = pytest.mark.etcd
@@ -156,14 +159,63 @@ def test_no_callback_after_stop(store: Store) -> None:
     assert not seen.changes
 
 
-def test_no_thread_talks_to_etcd_after_the_end(store: Store) -> None:
-    """A process that exits while one does hung in 7 of 1,000 tries."""
+def test_no_stream_is_left_after_the_end(etcd_server: EtcdServer, store: Store) -> None:
     snapshot = store.read("state/")
-    left = []
+    others = asyncio.all_tasks(streams._event_loop())
     for _ in range(30):
         store.watch(snapshot, Seen()).stop()
-        left += [thread.name for thread in threading.enumerate() if thread.name.startswith("stream ")]
-    assert not left
+    wait_until(lambda: asyncio.all_tasks(streams._event_loop()) <= others)
+    watch = store.watch(snapshot, Seen())
+    wait_until(lambda: watchers(etcd_server) == 1)
+    watch.stop()
+    wait_until(lambda: watchers(etcd_server) == 0)
+
+
+def watchers(server: EtcdServer) -> int:
+    with urllib.request.urlopen(f"{server.endpoint}/metrics", timeout=5) as answer:
+        return int(re.findall(r"\netcd_debugging_mvcc_watcher_total (\d+)", answer.read().decode())[0])
+
+
+def silence_streams(store: Store, monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """They stand, and tell nothing. Gives the members at which they were opened."""
+    opened: list[int] = []
+
+    def watch(member: int, _prefix: str, _revision: int, tell: Callable[[object], None]) -> Callable[[], None]:
+        opened.append(member)
+        tell("created")
+        return lambda: None
+
+    monkeypatch.setattr(store.connection, "watch", watch)
+    return opened
+
+
+def test_any_read_vouches_for_a_watch_until_something_is_written(
+    etcd_server: EtcdServer, open_store: Callable[..., Store], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store = open_store(etcd_server, silence_s=600)
+    silence_streams(store, monkeypatch)
+    watch = store.watch(store.read("state/"), Seen())
+    before = time.monotonic()
+    store.get("other")
+    assert watch.verified_at() >= before
+    store.transact(puts={"state/missed": 1})
+    written = time.monotonic()
+    store.get("other")
+    assert watch.verified_at() < written
+    watch.stop()
+
+
+def test_a_silent_stream_is_caught_out_and_replaced_however_much_else_is_read(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened, seen = silence_streams(store, monkeypatch), Seen()
+    watch = store.watch(store.read("state/"), seen)
+    began = time.monotonic()
+    wait_until(lambda: store.get("other") is None and watch.verified_at() > began + 3 * store.config.silence_s)
+    store.transact(puts={"state/missed": 1})
+    wait_until(lambda: store.get("other") is None and seen.last() == {"state/missed": 1})
+    wait_until(lambda: opened == [0, 1])
+    watch.stop()
 
 
 def test_a_watch_that_nobody_has_stopped_ends_with_its_store_and_says_nothing(
@@ -178,9 +230,9 @@ def test_a_watch_that_nobody_has_stopped_ends_with_its_store_and_says_nothing(
 def test_silence_grows_while_etcd_hangs_and_ends_with_it(etcd_server: EtcdServer, store: Store) -> None:
     watch = store.watch(store.read("state/"), Seen())
     etcd_server.freeze()
-    wait_until(lambda: store.staleness_s() > 2.0 and watch.age_s() > 2.0)
+    wait_until(lambda: store.staleness_s() > 2.0 and time.monotonic() - watch.verified_at() > 2.0)
     etcd_server.thaw()
-    wait_until(lambda: store.staleness_s() < 1.0 and watch.age_s() < 1.0)
+    wait_until(lambda: store.staleness_s() < 1.0 and time.monotonic() - watch.verified_at() < 1.0)
     watch.stop()
 
 

@@ -3,7 +3,7 @@
 import threading
 import time
 from collections.abc import Collection
-from contextlib import ExitStack
+from math import inf
 
 from fixtures.waiting import wait_until
 
@@ -28,38 +28,63 @@ class Reader:
             raise StoreUnavailable("etcd is away")
         return {prefix: Snapshot(prefix, len(self.asked)) for prefix in prefixes}
 
+    def last_seen_at(self, revision: int) -> float:
+        return -inf
+
+
+class Watch:
+    def __init__(self, prefix: str = "a/", *, vouched_for: bool = False) -> None:
+        self.prefix = prefix
+        self.vouched_for = vouched_for
+        self.looks = 0
+        self.told: list[Check] = []
+
+    def verified_at(self) -> float:
+        self.looks += 1
+        return time.monotonic() if self.vouched_for else -inf
+
+    def check(self, check: Check) -> None:
+        self.told.append(check)
+
+    def snapshots(self) -> list[Snapshot]:
+        return [check.snapshot for check in self.told if check.snapshot is not None]
+
 
 def test_one_read_serves_all_watches() -> None:
-    reader = Reader()
-    checks = Checks(reader, silence_s=0.01)
-    told: dict[str, list[Check]] = {"a/": [], "b/": []}
-    with ExitStack() as watches:
-        for prefix, found in told.items():
-            watches.enter_context(checks.told_to(found.append, prefix))
-        wait_until(lambda: all(len(found) >= 2 for found in told.values()))
-    assert {check.snapshot.prefix for check in told["a/"]} == {"a/"}
-    a, b = ({check.snapshot.revision: check.began for check in found} for found in told.values())
+    checks, watches = Checks(Reader(), silence_s=0.01), (Watch("a/"), Watch("b/"))
+    with checks.of(watches[0]), checks.of(watches[1]):
+        wait_until(lambda: all(len(watch.told) >= 2 for watch in watches))
+    assert {snapshot.prefix for snapshot in watches[0].snapshots()} == {"a/"}
+    a, b = ({check.snapshot.revision: check.began for check in watch.told if check.snapshot} for watch in watches)
     assert a.keys() & b.keys()
     assert all(a[revision] == b[revision] for revision in a.keys() & b.keys())
 
 
-def test_nothing_is_told_while_etcd_is_away() -> None:
-    reader = Reader()
+def test_nothing_is_read_while_other_reads_vouch_for_all() -> None:
+    reader, watch = Reader(), Watch(vouched_for=True)
+    with Checks(reader, silence_s=0.2).of(watch):
+        wait_until(lambda: watch.looks >= 3)
+        assert not reader.asked
+        watch.vouched_for = False
+        wait_until(watch.snapshots)
+
+
+def test_each_has_to_read_for_itself_while_the_common_read_fails() -> None:
+    reader, watch = Reader(), Watch()
     reader.fails = True
-    told: list[Check] = []
-    with Checks(reader, silence_s=0.01).told_to(told.append, "a/"):
-        wait_until(lambda: len(reader.asked) >= 3)
-        assert not told
+    with Checks(reader, silence_s=0.01).of(watch):
+        wait_until(lambda: len(watch.told) >= 3)
+        assert not watch.snapshots()
         reader.fails = False
-        wait_until(lambda: bool(told))
+        wait_until(watch.snapshots)
 
 
 def test_nobody_reads_when_nothing_is_watched() -> None:
     checks = Checks(Reader(), silence_s=0.01)
-    with checks.told_to(lambda _check: None, "a/"):
+    with checks.of(Watch()):
         assert runs()
     wait_until(lambda: not runs())
-    with checks.told_to(lambda _check: None, "a/"):
+    with checks.of(Watch()):
         assert runs()
 
 
@@ -67,7 +92,7 @@ def test_a_read_that_is_under_way_can_be_waited_for() -> None:
     reader = Reader()
     reader.takes_s = 0.2
     checks = Checks(reader, silence_s=0.01)
-    with checks.told_to(lambda _check: None, "a/"):
+    with checks.of(Watch()):
         wait_until(lambda: bool(reader.asked))
     assert runs()
     checks.join(5)
