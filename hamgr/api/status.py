@@ -199,6 +199,7 @@ class TicketStatus:
 
 WARNING, CRITICAL = "warning", "critical"
 RESOURCE_DEGRADED = "resource-degraded"  # the code of a finding
+STANDBY_WARMING = "standby-warming"  # that of a notice
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from hamgr.api.status import (
     CRITICAL,
+    STANDBY_WARMING,
     VERDICTS,
     FailedAction,
     FenceStatus,
@@ -97,7 +98,8 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     instances = f"{doc.instances} resource instance{_plural(doc.instances)}"
     bare = ", ".join(node.name for node in doc.nodes if not node.hamgrd)
     who = f"{online} node{_plural(online)} online" + (f" ({bare} without hamgrd)" if bare else "")
-    return f"CLUSTER OK: {who}, {spare}{instances} configured", 0
+    warming = "".join(f"; {notice.text}" for notice in doc.notices if notice.code == STANDBY_WARMING)
+    return f"CLUSTER OK: {who}, {spare}{instances} configured{warming}", 0
 
 
 def render_time(text: str, zone: tzinfo | None) -> str:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from hamgr.api.status import (
     CRITICAL,
+    STANDBY_WARMING,
     Ban,
     Finding,
     ResourceStatus,
@@ -33,6 +34,7 @@ from hamgr.kube.objects import pod_name
 PARKING_S = 25.0
 """Seconds for which a pod that is being parked is no finding: a second attempt 10 s after the first, then the kubelet's
 next report of the disk, 10 s later at most, and some for the pod itself."""
+_NOT_WARM = "standby-not-warm"
 
 
 def of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -210,7 +212,17 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
         node = insight.unwarmed[leaf.id]
         why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may tell why"
         text = f"{leaf.id} has no warm pod on {node}, so a failover takes longer, by up to 10 s as a rule: {why}"
-        yield Lasting(Finding("standby-not-warm", text, resource=leaf.id, node=node), after_s=PARKING_S)
+        yield Lasting(Finding(_NOT_WARM, text, resource=leaf.id, node=node), after_s=PARKING_S)
+
+
+def warming(doc: StatusDoc, insight: Insight) -> Iterator[Finding]:
+    """One notice for all that serves and has no warm standby yet, until the document's findings warn of it: who takes
+    out one node after another is to know."""
+    warned = {finding.resource for finding in doc.findings if finding.code == _NOT_WARM}
+    cold = (leaf for leaf in doc.leaves() if leaf.id in insight.unwarmed and not (leaf.warm or leaf.id in warned))
+    if names := [leaf.id for leaf in cold if not (is_down(leaf) or _is_stranded(leaf, insight))]:
+        what = names[0] if len(names) == 1 else f"{len(names)} resources"
+        yield Finding(STANDBY_WARMING, f"no standby of {what} is warm yet, so a failover would take up to 10 s longer")
 
 
 def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:

@@ -13,6 +13,7 @@ from fixtures.leader_world import FILE, World
 
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
 from hamgr.cib import history
+from hamgr.cli.render.status import render_oneline
 from hamgr.controller.placement.node_constraints import NodeRule
 from hamgr.controller.state.overrides import Overrides
 from hamgr.controller.status.draft import Draft
@@ -557,6 +558,17 @@ def test_a_database_that_would_fail_over_to_a_cold_node_is_a_warning_after_a_whi
     assert (finding.code, finding.severity, finding.node) == ("standby-not-warm", WARNING, "n2")
     desk.unwarmed = {}
     assert desk.look().findings == ()
+
+
+def test_until_then_the_line_for_monitoring_says_that_no_standby_is_warm_yet() -> None:
+    desk = Desk(running())
+    plain, _ = render_oneline(desk.look())
+    desk.unwarmed = {"db": "n2"}
+    told = f"{plain}; no standby of db is warm yet, so a failover would take up to 10 s longer"
+    assert render_oneline(desk.look()) == (told, 0)
+    assert desk.look(after_s=26).notices == (), "it is a warning by then"
+    desk.unwarmed = {}
+    assert render_oneline(desk.look()) == (plain, 0)
 
 
 def test_a_member_that_is_gone_is_not_ok_while_it_is_still_to_be_judged() -> None:
