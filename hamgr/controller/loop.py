@@ -27,7 +27,7 @@ from hamgr.kube.errors import KubeError
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Kind, Obj
 from hamgr.store.errors import Deposed, StoreUnavailable
-from hamgr.store.leadership import Leadership
+from hamgr.store.leadership import DEFAULT_TTL_S, RENEWALS_PER_TTL, Leadership
 from hamgr.store.membership import HOSTS, MEMBERS, members_of
 from hamgr.store.watch import Watch
 
@@ -42,6 +42,7 @@ _STANDS_BACK_S = 1.0  # until a blind daemon asks again whether another one sees
 _STAYS_S = 600.0  # for which a leader does not offer its place again when nobody has taken it
 _REST_S = 10.0  # for which nothing has happened before the leadership moves for its own good
 _ASK_S = 0.5
+_ANSWER_S = 0.25  # in which a member of etcd that is well has answered
 _WITHOUT_WITNESS = 1.5  # times api-stale, until a blind leader gives way to daemons whose heartbeats it misses
 
 log = structlog.get_logger(__name__)
@@ -202,7 +203,7 @@ class Controller:
         if self._deps.clock() < self._stirred_at + _CALM_S:
             return _TICK_S
         # `_watch_our_own_eyes` must not take the pause for an interruption, nor miss one during it.
-        break_s = self._settings.settle_s / 2
+        break_s = self._break_s()
         tick_s = max(_TICK_S, min(_CALM_TICK_S, break_s / 2, break_s - self._deps.store.staleness_s()))
         if session is not None and (due_s := self._leadership.renews_in_s()) < tick_s:
             return due_s if due_s > 0 else _TICK_S
@@ -215,8 +216,13 @@ class Controller:
         """A look at etcd that was interrupted: it did not answer, or we stood still ourselves since the last round."""
         now, before = self._deps.clock(), self._looked_at
         self._looked_at = now
-        if max(self._deps.store.staleness_s(), now - before) > self._settings.settle_s / 2:
+        if max(self._deps.store.staleness_s(), now - before) > self._break_s():
             self._whole_since = now
+
+    def _break_s(self) -> float:
+        """A longer silence of etcd is an interruption. The pause between two renewals is none, whatever is set; nor by
+        default that and one attempt at a member that hangs, whose host may be the one that has to be fenced."""
+        return max(self._settings.settle_s / 2, DEFAULT_TTL_S / RENEWALS_PER_TTL) + _ANSWER_S
 
     def _settled(self) -> bool:
         return self._deps.clock() - self._whole_since >= self._settings.settle_s

@@ -286,6 +286,23 @@ def test_standing_still_counts_as_an_interruption_of_our_view(store: Store) -> N
     assert not controller._settled()
 
 
+@pytest.mark.parametrize(
+    ("settle_s", "stale_s", "settled"), [(4.0, 2.1, True), (4.0, 2.3, False), (1.0, 1.05, True), (1.0, 1.3, False)]
+)
+def test_the_pause_between_renewals_is_no_interruption_nor_one_hung_member_of_etcd(
+    store: Store, monkeypatch: pytest.MonkeyPatch, settle_s: float, stale_s: float, settled: bool
+) -> None:
+    """With a short `times.settle` a leader was never settled, and so no member was ever missed."""
+    now = [100.0]
+    monkeypatch.setattr(store, "staleness_s", lambda: stale_s)
+    deps = ControllerDeps(store, Registry(), ExecutorDeps(), lambda *_: None, clock=lambda: now[0])  # type: ignore[arg-type,return-value]
+    controller = Controller(ControllerSettings("n1", settle_s=settle_s), deps)
+    for _ in range(50):
+        now[0] += 0.2
+        controller._watch_our_own_eyes()
+    assert controller._settled() is settled
+
+
 def test_however_much_there_is_to_do_in_a_round_the_leadership_is_renewed(
     run: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -318,9 +335,9 @@ def test_a_member_makes_few_rounds_while_nothing_happens(store: Store, monkeypat
     assert controller._tick_s() == 0.2
     now[0] += 11
     assert controller._tick_s() == 1.0
-    assert touchy._tick_s() == 0.5, "a whole second would count as a standstill"
+    assert touchy._tick_s() == 0.625, "half of what would count as a standstill"
     stale_s[0] = 1.5
-    assert controller._tick_s() == 0.5, "it looks when etcd's silence becomes an interruption"
+    assert controller._tick_s() == 0.75, "it looks when etcd's silence becomes an interruption"
     stale_s[0] = 0.0
     controller._post(0, Vacancy())
     controller._take_events()
