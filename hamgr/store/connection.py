@@ -20,6 +20,8 @@ from typing import Any, TypeVar
 
 # gRPC's C core writes to stderr on its own; what matters of it comes back as exceptions.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
+# Its handlers for fork() crash a child that only wants to start a program as another user, an agent's say.
+os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
 
 import etcd3
 import etcd3.etcdrpc as etcdrpc

@@ -2,8 +2,10 @@
 
 import asyncio
 import json
+import os
 import re
 import subprocess
+import sys
 import threading
 import time
 import urllib.request
@@ -243,6 +245,15 @@ def test_an_outage_ends_in_a_sentence(etcd_server: EtcdServer, store: Store) -> 
         store.read()
     etcd_server.start()
     assert store.read().values == {}
+
+
+def test_a_program_can_be_started_by_a_real_fork_beside_a_watch(store: Store) -> None:
+    """gRPC's own handlers crashed one child in four."""
+    watch = store.watch(store.read("state/"), Seen())
+    for number in range(30):
+        store.transact(puts={"state/a": number})
+        subprocess.run([sys.executable, "-V"], user=os.getuid(), check=True, capture_output=True)
+    watch.stop()
 
 
 def test_threads_share_a_store(store: Store) -> None:
