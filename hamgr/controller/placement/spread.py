@@ -21,7 +21,7 @@ from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.apart import Ask
 from hamgr.controller.placement.node_constraints import CLOSED, NodeRule, located
-from hamgr.controller.transition.ties import circular_preferences
+from hamgr.controller.transition.ties import closing_circles
 from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.unpack.status import read_options
@@ -39,7 +39,7 @@ def spread(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
         return cib
     usable = _usable(cib)
     barred = _barred(cib)
-    void = circular_preferences(cib, {part.id for clone in sets.values() for part in tree(clone)})
+    void = closing_circles(cib, {part.id for clone in sets.values() for part in tree(clone)})
     kept = (one for one in cib.constraints if one not in void) if void else cib.constraints
     spread_sets = {name: _spread(clone, cib, usable, barred, rules) for name, clone in sets.items()}
     return replace(

@@ -53,7 +53,10 @@ class SetRules:
         promoted = {base_of(action.resource) for action in chosen.actions if action.task == "promote"}
         sets = [peers_of(name) for name in sorted(promoted) if configured.unique.get(name)]
         is_held = chosen is not transition  # the end of a maintenance is news by itself
-        told, chosen = to_a_replica(told, chosen, sets, self._schedule, configured.companions)
+        told, replaced = to_a_replica(told, chosen, sets, self._schedule, configured.companions)
+        if replaced is not chosen:  # another set's role may have to go with that one, or to shun it
+            told, chosen, more = self._staying(told, replaced, resting)
+            stays, is_held = stays + more, is_held or chosen is not replaced
         chosen, blocked = no_second_master(told, chosen, sets, self._schedule)
         why += stays + blocked
         if is_held or blocked:

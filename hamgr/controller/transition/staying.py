@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from hamgr.cib import history
-from hamgr.cib.model import Cib, Colocation, Location
+from hamgr.cib.instances import NO_SUCCESSOR
+from hamgr.cib.model import Cib, Colocation, Location, NvSet
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import tree, whole_of
@@ -40,12 +41,12 @@ def staying(
         if name in resting:
             why = f"{master.instance} has refused to be demoted, and is asked again later"
             own = _scored(cib, [master], master.score)  # a restart in turn takes that away
-            tries = [_scored(_unbound(own, master), others, -INFINITY)]
+            tries = [_scored(_unbound(own, master, wholly=True), others, -INFINITY)]
         elif does(transition, "stop", [master]):
             continue
         elif not does(transition, "promote", others):  # nor for one that has yet to be started
             why = f"{master.instance} stays promoted until another instance can take over"
-            tries = [_scored(_unbound(cib, master, but_needs=True), others, -INFINITY)]
+            tries = [_scored(_unbound(cib, master), others, -INFINITY)]
         elif does(transition, "promote", behind):
             why = f"{master.instance} stays promoted until {', '.join(peer.instance for peer in behind)} is in step"
             tries = [_scored(cib, behind, -INFINITY), _scored(_unbound(cib, master), others, -INFINITY)]
@@ -138,19 +139,21 @@ def _scored(cib: Cib, peers: Iterable[Peer], score: int) -> Cib:
     return scored(cib, ((peer.instance, peer.node) for peer in peers), score)
 
 
-def _unbound(cib: Cib, master: Peer, *, but_needs: bool = False) -> Cib:
+def _unbound(cib: Cib, master: Peer, *, wholly: bool = False) -> Cib:
     """Without the locations and colocations of a set's role, and the locations that drive its master from its node.
 
-    but_needs: the role still goes with what it has to be with, which may be nowhere.
+    wholly: else mandatory colocations stay, as `NO_SUCCESSOR` has them.
     """
     whole = whole_of(cib, master.instance)
     ids = set() if whole is None else {part.id for part in tree(whole)}
 
     def binds(one: object) -> bool:
         if isinstance(one, Colocation):
-            return one.rsc in ids and one.rsc_role == PROMOTED and not (but_needs and one.score >= INFINITY)
+            return one.rsc in ids and one.rsc_role == PROMOTED and (wholly or abs(one.score) < INFINITY)
         if isinstance(one, Location):
             return one.rsc in ids and (one.role == PROMOTED or (one.node == master.node and one.score < 0))
         return False
 
-    return replace(cib, constraints=tuple(one for one in cib.constraints if not binds(one)))
+    marked = NvSet(((NO_SUCCESSOR, "true"),), NO_SUCCESSOR, INFINITY)
+    resources = tuple(replace(top, meta=(marked, *top.meta)) if top is whole else top for top in cib.resources)
+    return replace(cib, resources=resources, constraints=tuple(one for one in cib.constraints if not binds(one)))

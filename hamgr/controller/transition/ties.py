@@ -84,15 +84,18 @@ def with_master_of(cib: Cib, name: str) -> set[str]:
     return _names(cib, own | with_what_precedes(ties, with_what_waits(ties, followers)))
 
 
-def circular_preferences(cib: Cib, names: Collection[str]) -> list[Colocation]:
-    """The finite colocations of these resources with something that is placed after what has to follow them, or to
-    shun them: that would be placed first, and they would go after it."""
+def closing_circles(cib: Cib, names: Collection[str]) -> list[Colocation]:
+    """The colocations to do without, since for them something would be placed before these resources that has to follow
+    them, or to shun them: preferences in such a circle, and a ban that only repeats the other side's."""
     colocations = [each for each in cib.constraints if isinstance(each, Colocation)]
-    preferences = [each for each in colocations if each.rsc in names and abs(each.score) < INFINITY]
-    if not preferences:
+    if not any(each.rsc in names for each in colocations):
         return []
     tops = _tops(cib)
     ties, firm = list(_ties(colocations, tops)), list(_ties((c for c in colocations if abs(c.score) >= INFINITY), tops))
+    named = _places(names, tops)
+    firm = [tie for tie in firm if not named.isdisjoint(tie)]
+    bans = [each for each in colocations if each.score <= -INFINITY]
+    theirs = {(c.with_rsc, c.with_rsc_role, c.rsc, c.rsc_role, c.node_attribute) for c in bans if c.rsc not in names}
 
     def is_circular(preference: Colocation) -> bool:
         own = _places([preference.rsc], tops)
@@ -100,7 +103,13 @@ def circular_preferences(cib: Cib, names: Collection[str]) -> list[Colocation]:
         before = with_what_precedes(onward, _places([preference.with_rsc], tops))
         return any(primary in own and dependent in before - own for primary, dependent in firm)
 
-    return list(filter(is_circular, preferences))
+    def is_repeated(ban: Colocation) -> bool:
+        return (
+            ban.rsc in names and (ban.rsc, ban.rsc_role, ban.with_rsc, ban.with_rsc_role, ban.node_attribute) in theirs
+        )
+
+    preferences = (each for each in colocations if abs(each.score) < INFINITY)
+    return [*filter(is_circular, preferences), *filter(is_repeated, bans)]
 
 
 def _is_need(constraint: object, *, optional: bool) -> bool:

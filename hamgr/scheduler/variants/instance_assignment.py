@@ -142,7 +142,7 @@ def _keep_places(
     staying: dict[Resource, Node] = {}
     for child in sorted(children, key=lambda child: not _is_whole(child)):
         node = _place_of(child)
-        if node is not None and list(staying.values()).count(node) < optimal:
+        if node is not None and list(staying.values()).count(node) < optimal and not _is_in_the_way(clone, child, node):
             staying[child] = node
     may_leave, all_whole = len(set(staying.values())) == len(children), all(map(_is_whole, children))
     for child, node in reversed(staying.items()) if may_leave else staying.items():
@@ -263,19 +263,44 @@ def _place_for(primary: Resource, constraint: Colocation) -> Node | None:
     return None if is_short else primary.location(current=False)
 
 
-def _draw_to_the_role(work: WorkingSet, clone: Resource, child: Resource) -> None:
-    """Have an instance of a replicated set prefer the nodes on which alone the role can be, while no other is on one.
+def _candidates(clone: Resource) -> list[Resource]:
+    """The instances that the role may go to. Where all run and none has it, as in a new set: those with a score."""
+    waits = all(_is_whole(each) and _place_of(each) and parts.current_role(each) != PROMOTED for each in clone.children)
+    return [each for each in clone.children if waits and each.priority > 0] or clone.children
 
-    With Pacemaker the role can go without an instance there for ever. What it has to shun keeps them off by itself,
-    once that is there.
+
+def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
+    """Where an instance of a replicated set should go, since the role can be nowhere else and no other is there.
+
+    With Pacemaker the role can go without an instance there for ever.
     """
+    binding = binding_the_role(clone)
+    if not binding or child not in (candidates := _candidates(clone)):
+        return []
     is_new = not any(each.running_on for each in clone.children)
-    for constraint in (each for each in binding_the_role(clone) if each.score > 0 or is_new):
-        nodes = [node for node in child.allowed if meets(node, constraint, to_come=is_new)]
-        others = (each for each in clone.children if each is not child)
-        places = {_place_of(each) if each.placing.provisional else each.location(current=False) for each in others}
-        for node in nodes if places.isdisjoint(nodes) else ():
-            node_scores.prefer(work, child, node, INFINITY - 1, "for-the-role")
+    nodes = [node for node in child.allowed if all(meets(node, each, to_come=is_new) for each in binding)]
+    others = (each for each in candidates if each is not child)
+    places = {_place_of(each) if each.placing.provisional else each.location(current=False) for each in others}
+    return [node for node in nodes if places.isdisjoint(nodes) and node.is_available() and _is_allowed(child, node)]
+
+
+def _is_in_the_way(clone: Resource, child: Resource, node: Node) -> bool:
+    """Whether an instance that cannot be promoted is on the only node where another one could."""
+    if not binding_the_role(clone) or child in (candidates := _candidates(clone)):
+        return False
+    return any(_nodes_for_the_role(clone, each) == [node] and node not in each.running_on for each in candidates)
+
+
+def _draw_to_the_role(work: WorkingSet, clone: Resource, child: Resource) -> None:
+    """Have an instance prefer `_nodes_for_the_role`, a replica whatever its stickiness. No ban: it may not fit."""
+    nodes = _nodes_for_the_role(clone, child)
+    if not nodes:
+        return
+    for part in () if parts.current_role(child) == PROMOTED else child.with_descendants():
+        for node, score in part.allowed.items():
+            part.allowed[node] = score if node in nodes else min(score, 0)
+    for node in nodes:
+        node_scores.prefer(work, child, node, INFINITY - 1, "for-the-role")
 
 
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from hamgr.cib import scores
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE
+from hamgr.cib.instances import NO_SHUFFLE, NO_SUCCESSOR
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import notifications, orderings, resource_actions
 from hamgr.scheduler.placement import colocation_scores
@@ -176,7 +176,7 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
                         work.because("promotion-barred", child, node, constraint=location.id)
     binding = instance_assignment.binding_the_role(clone)
     for constraint in binding:  # Pacemaker forgets them for an instance that is a group
-        if not instance_assignment.meets(node, constraint):
+        if not (instance_assignment.meets(node, constraint) or _awaits_successor(work, clone, child, constraint)):
             child.priority = -INFINITY
             work.because("promotion-barred", child, node, constraint=constraint.id)
     for constraint in colocation_scores.with_primaries(child):
@@ -188,6 +188,13 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
         if work.explain and any(now < min(had, 0) for had, now in zip(before, after, strict=True)):
             work.because("promotion-barred", child, node, constraint=constraint.id)
     child.placing.sort_index = INFINITY if role == PROMOTED else child.priority
+
+
+def _awaits_successor(work: WorkingSet, clone: Resource, child: Resource, constraint: Colocation) -> bool:
+    """See `NO_SUCCESSOR`."""
+    if not is_true(clone.meta.get(NO_SUCCESSOR)) or parts.current_role(child) != PROMOTED:
+        return False
+    return constraint.score < 0 or any(instance_assignment.meets(node, constraint) for node in work.nodes)
 
 
 def _sort(work: WorkingSet, clone: Resource) -> None:

@@ -390,3 +390,53 @@ def test_but_follows_it_only_when_the_replica_there_is_in_step() -> None:
     assert (nodes_of_masters(day), day.where("svc2")) == (["n3", "n2"], ["n2"])
     day.behind.clear()
     assert nodes_of_masters(day) == ["n3", "n3"]
+
+
+def role_with(other: str, score: str = "INFINITY") -> str:
+    return f"colocation: {{resource: a, role: Promoted, with: {other}, score: {score}}}"
+
+
+@pytest.mark.parametrize(("how", "stickiness"), [("switchover", 100), ("failure", 100), ("failure", "INFINITY")])
+def test_a_master_serves_until_its_replica_is_where_the_role_has_to_go(how: str, stickiness: int | str) -> None:
+    more = ["stickiness INFINITY"] if stickiness == "INFINITY" else []
+    day = day_with("pair", "second set", *more, role_with("b, with-role: Promoted"))
+    assert (nodes_of_masters(day), day.where("db:1")) == (["n2", "n2"], ["n1"])
+    if how == "failure":
+        day.sick.add(("db2:0", "n2"))
+    else:
+        day.order("switchover", resource="b")
+    assert done(day, ("start db:", "stop svc@", "promote db:")) == ["start db:1@n3", "stop svc@n2", "promote db:1@n3"]
+
+
+def test_and_goes_on_where_the_role_may_not_go_there() -> None:
+    banned = prefers("n3", "-INFINITY", "a, role: Promoted")
+    day = day_with("pair", "second set", banned, role_with("b, with-role: Promoted"))
+    day.order("switchover", resource="b")
+    assert (nodes_of_masters(day), day.where("svc")) == (["n2", "n3"], ["n2"])
+    assert any("db:0 stays promoted until" in each.text for each in Desk(day).look().findings)
+
+
+def test_a_replica_leaves_what_the_role_has_to_shun_and_takes_over() -> None:
+    day = day_with("pair", "second set", prefers("n2", 50), prefers("n3", 50), prefers("n1", "-INFINITY", "b"))
+    day.apply(f"{day.text}  - {role_with('b', '-INFINITY')}\n")
+    assert nodes_of_masters(day) == ["n1", "n2"]
+
+
+def test_a_new_set_begins_beside_what_comes_up_after_its_instances() -> None:
+    day = day_with("pair", "second set", role_with("svc2"))
+    assert nodes_of_masters(day) == day.where("svc2") * 2 != []
+
+
+@pytest.mark.parametrize("score", ["INFINITY", "-INFINITY"])
+def test_a_circle_of_colocations_does_not_part_the_service_from_the_master(score: str) -> None:
+    day = day_with("pair", "app", "colocation: {resource: app, with: svc, score: 50}", role_with("app", score))
+    for node in ("n1", "n3", "n2"):
+        day.order("move", resource="app", node=node)
+        assert nodes_of_masters(day) == day.where("svc") != []
+        assert (day.where("svc") == [node]) is (score == "INFINITY")
+
+
+def test_a_ban_that_is_written_both_ways_holds_on_the_last_node() -> None:
+    back = "colocation: {resource: app, with: a, with-role: Promoted, score: -INFINITY}"
+    day = day_with("pair", "app", role_with("app", "-INFINITY"), back, standby=("n1", "n2"))
+    assert (nodes_of_masters(day), day.where("app")) == (["n3"], [])
