@@ -265,14 +265,32 @@ def _cause(story: _Story, first: _Noted) -> str:
 
 
 def _outages(story: _Story) -> Iterator[Outage]:
-    """One for each resource (a group, a clone's promoted instance) that was interrupted."""
+    """Of each resource (a group, a clone's promoted instance) that was interrupted."""
     wholes: dict[str, list[Decision]] = {noted.event.data["whole"]: [] for noted in story.ailing}
     for decision in story.decisions:
         if "whole" in decision:
             wholes.setdefault(decision["whole"], []).append(decision)
     for whole, decisions in wholes.items():
-        if (outage := _outage(story, whole, decisions)) is not None:
-            yield outage
+        yield from _outages_of(story, whole, decisions)
+
+
+def _outages_of(story: _Story, whole: str, decisions: list[Decision]) -> Iterator[Outage]:
+    """Several, where it has served in between and was struck anew while others were still down."""
+    parts = {decision["resource"] for decision in decisions}
+
+    def part(noted: list[_Noted], fences: Iterable[FenceStatus]) -> tuple[_Story, list[Decision]]:
+        shorter = _Story(noted, list(fences))
+        return shorter, [decision for decision in shorter.decisions if decision.get("whole") == whole]
+
+    for fault in [noted for noted in story.noted if noted.event.resource in parts and _is_fault(noted.event)]:
+        place = story.noted.index(fault)
+        before, decided = part(story.noted[:place], story.fences)
+        over = _outage(before, whole, decided)
+        if over is not None and over.until and fault.at - seconds(over.until) >= _AFTERMATH_S:
+            yield over
+            story, decisions = part(story.noted[place:], (f for f in story.fences if seconds(f.started_at) >= fault.at))
+    if (outage := _outage(story, whole, decisions)) is not None:
+        yield outage
 
 
 def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | None:
@@ -464,7 +482,7 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
     if unproved:
         text = f"Not known yet: nothing has proved that {' and '.join(unproved)} cannot write any more."
         return (
-            f"{text} Until then nothing that ran there is started elsewhere, so that no second writer does damage.",
+            f"{text} Nothing is started elsewhere before its own disks are proved gone, lest it has two writers.",
             False,
         )
     sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}

@@ -465,3 +465,16 @@ def test_a_crash_right_after_planned_work_is_an_incident_of_its_own():
     assert (move.ordered, [outage.took_s for outage in move.outages]) == (True, [2.0])
     assert (crash.cause, [outage.took_s for outage in crash.outages]) == ("node n1 fell silent", [13.25])
     assert crash.data_certain
+
+
+def test_what_has_served_in_between_has_two_outages_though_others_are_still_waited_for():
+    log = a_crash()
+    log.events.pop()  # the transition goes on, with a fence that waits for another one's disk
+    log.add(
+        60, "operation", "monitor of mariadb failed", "warning", "n3", "mariadb", task="monitor", before_at=NOON + 59
+    )
+    log.decide(60.1, "mariadb has failed", "recover", "n3", "n2")
+    for at_s, (name, agent) in zip((61, 61.5, 62), PARTS, strict=True):
+        log.start(at_s, name, agent, "n2")
+    (one,) = incidents(log.events, [fence(11.02, "pending")])
+    assert [outage.took_s for outage in one.outages] == [13.25, 3.0]
