@@ -37,6 +37,7 @@ from hamgr.kube.volumes import (
     volume_of,
 )
 
+_EACH_NAMED = 3
 RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'`"""
 
 
@@ -211,14 +212,19 @@ def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) ->
 
 
 def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> Iterator[Finding]:
-    """PersistentVolumes whose data go with their claim."""
-    for claim, (_, pv) in claims.items():
-        if pv is not None and (pv.get("spec") or {}).get("persistentVolumeReclaimPolicy") == "Delete":
-            text = (
-                f"PersistentVolume {name_of(pv)} has reclaim policy Delete: the data of claim {'/'.join(claim)} go "
-                f"with the claim. Better: {RETAIN.format(pv=name_of(pv))}"
-            )
-            yield Finding("reclaim-policy-delete", text)
+    """PersistentVolumes whose data go with their claim. One finding for all, if they are many."""
+    policies = ((claim, pv) for claim, (_, pv) in claims.items() if pv is not None)
+    found = [(c, pv) for c, pv in policies if (pv.get("spec") or {}).get("persistentVolumeReclaimPolicy") == "Delete"]
+    if len(found) > _EACH_NAMED:
+        text = f"{len(found)} PersistentVolumes have reclaim policy Delete (`kubectl get pv`): their data go with their"
+        yield Finding("reclaim-policy-delete", f"{text} claims. Better, for each: {RETAIN.format(pv='NAME')}")
+        return
+    for claim, pv in found:
+        text = (
+            f"PersistentVolume {name_of(pv)} has reclaim policy Delete: the data of claim {'/'.join(claim)} go "
+            f"with the claim. Better: {RETAIN.format(pv=name_of(pv))}"
+        )
+        yield Finding("reclaim-policy-delete", text)
 
 
 def changed_templates(

@@ -135,6 +135,8 @@ def test_the_reclaim_policy_that_deletes_is_named() -> None:
     (found,) = reclaim_policies({DATA: (pvc(), pv())})
     assert found.text.startswith("PersistentVolume pv-1 has reclaim policy Delete: the data of claim default/data go")
     assert list(reclaim_policies({DATA: (pvc(), pv(policy="Retain"))})) == []
+    (many,) = reclaim_policies({("default", f"data-{number}"): (pvc(), pv()) for number in range(50)})
+    assert many.text.startswith("50 PersistentVolumes have reclaim policy Delete")
 
 
 def test_a_template_that_has_changed_since_the_start_is_told() -> None:
