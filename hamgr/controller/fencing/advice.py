@@ -6,11 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus
 
+_NAMED = 8
+
 
 def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus]) -> str:
     """What waits for a node that is not proved gone, why it is not, and what ends that. fences: newest first."""
     name = node.name
-    waiting = ", ".join(id_ for resource in resources for id_ in _running_on(resource, name)) or "what ran there"
+    waiting = only_on(name, resources) or "what ran there"
     if _is_proved(name, fences):
         return f"node {name} is proved gone and its disks are being released; then {waiting} can start elsewhere"
     if not _has_failed(name, fences):
@@ -24,6 +26,12 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
         f"node {name} is lost and not proved gone: {waiting} will not start elsewhere until it is. hamgr goes on "
         f"trying. To end it by hand: go and see that {name} is off, then `hamgr fence --confirm {name}`"
     )
+
+
+def only_on(node: str, resources: Sequence[ResourceStatus]) -> str:
+    """What is on record on that node and no other, for people; of many the first ones, and a count."""
+    names = [name for resource in resources for name in _running_on(resource, node)]
+    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
 
 
 def _is_proved(node: str, fences: Sequence[FenceStatus]) -> bool:

@@ -22,7 +22,7 @@ from hamgr.api.status import (
     failing,
 )
 from hamgr.cib.instances import base_of
-from hamgr.controller.fencing.advice import about_unclean_node
+from hamgr.controller.fencing.advice import about_unclean_node, only_on
 from hamgr.controller.status.causes import MEND, TRIED_AGAIN
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import Lasting
@@ -37,6 +37,8 @@ from hamgr.executor.sets import (
     UNSTARTABLE,
 )
 from hamgr.kube.objects import pod_name
+
+_POD_FENCE_S = 15.0  # one that goes well waits for a report of the kubelet at most
 
 
 def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
@@ -95,15 +97,12 @@ def _offline(node: NodeStatus) -> str:
     return f"node {node.name} is offline: does it run, and its kubelet and hamgrd?"
 
 
-def _of_fences(doc: StatusDoc) -> Iterator[Finding]:
+def _of_fences(doc: StatusDoc) -> Iterator[Finding | Lasting]:
     """Fences that go on, or have failed and still matter. What may be on a lost node is told with the node."""
     unclean = {node.name for node in doc.nodes if node.unclean}
     for target in dict.fromkeys(fence.target for fence in doc.fencing if fence.outcome == "pending"):
-        if target not in unclean:  # a node that is back, say: what ran there does not run any more
-            text = f"{target} is being fenced: what ran there is started again once that has ended"
-            yield Finding(
-                "fencing", f"{text}; `hamgr fence history {target}` says how far it is", node=_node_of(target)
-            )
+        if target not in unclean:
+            yield _being_fenced(target, doc)
     for target in dict.fromkeys(fence.target for fence in failing(doc.fencing)):
         if target not in unclean and _is_in_cluster(target, doc):
             yield Finding(
@@ -112,6 +111,18 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding]:
                 f"{target}` says what would fail the next time, too; `hamgr cleanup` forgets it",
                 node=_node_of(target),
             )
+
+
+def _being_fenced(target: str, doc: StatusDoc) -> Finding | Lasting:
+    """Of a pod, or a node that is not lost, or is back. What is on record as running there does not serve."""
+    node = _node_of(target)
+    there = only_on(node, doc.resources)
+    what = f"{there} can be started again" if there else "what ran there is started again"
+    text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` says how far it is"
+    found = Finding("fencing", text, node=node)
+    if not node:
+        return Lasting(replace(found, severity=CRITICAL), _POD_FENCE_S, until_then=found)
+    return replace(found, severity=CRITICAL) if there else found
 
 
 def _is_in_cluster(target: str, doc: StatusDoc) -> bool:
