@@ -53,6 +53,13 @@ def _move(stage: DemoCluster) -> str:
     return there
 
 
+def _move_past_standby(stage: DemoCluster) -> str:
+    """To the node on which no pod waits."""
+    there = min(set(stage.sandbox.node_names).difference(map(node_of, stage.pods())))
+    stage.order("move", "database", there, "--once", "--wait")
+    return there
+
+
 def _delete(stage: DemoCluster) -> str:
     name = name_of(stage.active_pod())
     stage.delete_pod(name)
@@ -166,6 +173,7 @@ def _compare(stage: DemoCluster, _hit: str = "") -> None:
 
 CASES = {
     "move": Case(_move),
+    "move-past-standby": Case(_move_past_standby),
     "pod-deleted": Case(_delete),
     "first-crash": Case(_kill, before=_renew_pod),
     "second-crash": Case(_kill, before=_kill_and_await, rest_s=_CRASH_LOOP_S),

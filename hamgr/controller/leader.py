@@ -42,6 +42,7 @@ from hamgr.controller.round.node_monitor import NodeMonitor
 from hamgr.controller.round.scheduling import SchedulerFailed, Scheduling
 from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference, Standbys
+from hamgr.controller.standby.warming import Warming
 from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import InFlight
@@ -101,6 +102,7 @@ class Leader:
         self.held_fences = HeldFences(fences, parts.recorder)
         self.leaving_nodes = LeavingNodes(parts, fences)
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
+        self._warming = Warming(parts, standbys, self._in_flight.end_parking)
         self._actions = TransitionActions(parts)
         self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standbys)
         self.refusals = Refusals(parts.clock)
@@ -363,11 +365,13 @@ class Leader:
         if run is None:
             if self._transitions.idle and not self.fences.running:
                 self._standby_preference.forget_standbys()
+                self._warming.forget()
             self._forget_emptied()
             return None
         self.held_fences.clear()
         self._in_flight.end_parking()
         self._transitions.run = run
+        self._warming.begin(run)
         return run
 
     def _forget_emptied(self) -> None:
@@ -378,8 +382,10 @@ class Leader:
     def _go_on(self, run: TransitionRun) -> list[Effect]:
         """Begin all that the transition allows now; what is done by a change of the records may allow more."""
         effects, others = [], self._transitions.left_operations
+        self._warming.advance(run)
         while batch := run.admitted(
-            [run.actions[i] for i in run.graph.ready() if not self._is_held(run.actions[i])], others
+            [run.actions[i] for i in run.graph.ready() if i not in run.held and not self._is_held(run.actions[i])],
+            others,
         ):
             for action in batch:
                 run.begin(action)

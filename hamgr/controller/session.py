@@ -274,6 +274,7 @@ class LeaderSession:
         """
         courtesies = (
             self._parking.clear_the_way,
+            self._parking.warm_up,
             self._parking.advance,
             self._pull_images,
             self._disk_care.advance,

@@ -113,6 +113,8 @@ class Target:
     before its effect, so nothing was started with them: one that does not exist either never had a disk here.
     homes: (namespace, resource) of all instances that hamgr may have made: a label alone anybody can write, in a
     namespace of his own. None: by the label alone (records of earlier versions).
+    together: pods there, as NAMESPACE/NAME, of whose disks none is released before all are gone: a parked pod would
+    start with it.
     """
 
     node: str
@@ -127,6 +129,7 @@ class Target:
     parked_may_stay: tuple[str, ...] | None = None
     homes: tuple[tuple[str, str], ...] | None = None
     planned: tuple[tuple[str, str], ...] = ()
+    together: tuple[tuple[str, ...], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -49,7 +49,7 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
         away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
         if away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
-            away += ", or up to 10 s more: no standby is warm there"
+            away += ", once a standby is warm there (up to 10 s; where none can be parked it is away for those, too)"
         yield f"  {name} {verb}{away}{blocked}"
 
 

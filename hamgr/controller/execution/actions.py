@@ -160,7 +160,7 @@ class TransitionActions:
         """Which parked pods may have what a stop releases, who may go on using it, and what goes with it."""
         if action.task != "stop":
             return {}
-        told, configured = {PARKED_MAY_STAY: " ".join(run.pods_to_start())}, self._cluster.configured.primitives
+        told, configured = {PARKED_MAY_STAY: " ".join(run.may_stay)}, self._cluster.configured.primitives
         if action.agent is not None and capabilities_of(self._cluster.agents, action.agent).runs_nothing:
             stops = (each for each in run.transition.actions if each.task == "stop" and each.node == action.node)
             told[ALSO_STOPPED] = " ".join(each.resource for each in stops)

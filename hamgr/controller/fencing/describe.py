@@ -8,10 +8,11 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import NodeState
+from hamgr.controller.fencing.released import released_together
 from hamgr.controller.fencing.targets import PodTarget, claims, node_target, patterns, planned_claims
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
-from hamgr.controller.transition.run import pods_to_start
+from hamgr.controller.transition.standbys import may_stay
 from hamgr.fencer.records import Target
 from hamgr.scheduler import schedule
 
@@ -30,7 +31,8 @@ class FenceTargets:
 
     def node(self, node: str) -> Target:
         """A node as a target: all of our disks, since what is recorded of it may be behind."""
-        return replace(self._node(node), parked_may_stay=self._parked_may_stay(node))
+        together = released_together(self._cluster.cib(), node)
+        return replace(self._node(node), parked_may_stay=self._parked_may_stay(node), together=together)
 
     def pod(self, pod: PodTarget) -> Target:
         """A pod as a target, with the disks of what lives and moves with it."""
@@ -56,7 +58,7 @@ class FenceTargets:
         transition that orders it starts something, or else the one that will follow. None: the scheduler has failed."""
         run = self._transitions.run
         if run is not None and only is None and run.orders_fence_of(node):
-            return run.pods_to_start()
+            return run.may_stay
         cib = self._cluster.cib()
         states = [_without(state, only) if state.name == node else state for state in cib.node_states]
         try:
@@ -64,7 +66,7 @@ class FenceTargets:
         except Exception:
             log.exception("scheduler_failed")
             return None
-        return pods_to_start(following)
+        return may_stay(following, self._cluster.configured, self._cluster.agents)
 
 
 def _without(state: NodeState, only: tuple[str, ...] | None) -> NodeState:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from hamgr.cib.model import Cib
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.fencing.levels import fencing_config
-from hamgr.controller.fencing.released import proofs_needed, waiting_for_it
+from hamgr.controller.fencing.released import proofs_needed, stops_before, waiting_for_it
 from hamgr.controller.fencing.targets import claims, patterns
 from hamgr.controller.transition.disk_order import disks_of
 from hamgr.controller.transition.graph import following
@@ -38,11 +38,11 @@ class Wait:
 
 def waits(file: ClusterFile, cib: Cib, transition: Transition, now: int) -> Iterator[Wait]:
     """Each start that is ordered after a fence, by fence. now: seconds since the epoch."""
-    after = following(transition.edges)
     for fence in (action for action in transition.actions if action.task == "stonith"):
         needed = {}
         if _releases_early(file, cib, fence.node):
             needed = proofs_needed(cib, file.agents, fence.node, _volumes(file, cib, fence.node, now))
+        after = following(set(transition.edges) - stops_before(cib, transition, needed))
         held = _held(transition, fence, after, needed)
         for start in (a for a in transition.actions if a.id in held and _is_start(a)):
             disks = () if None in held[start.id] else tuple(sorted(disk for disk in held[start.id] if disk))

@@ -8,7 +8,7 @@ import structlog
 
 from hamgr.cib import history
 from hamgr.controller.fencing.fences import Ended, Fences
-from hamgr.controller.fencing.released import released_resources, waiting_for_it
+from hamgr.controller.fencing.released import released_resources, stops_before, waiting_for_it
 from hamgr.controller.fencing.results import FenceResults
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
@@ -94,6 +94,8 @@ class FenceProgress:
             self._results.stopped(node, gone, detached=True)
         for fence in run.fences_of(node):
             run.graph.meet(fence, waiting_for_it(run.transition, free))
+        for first, then in stops_before(cib, run.transition, free):
+            run.graph.meet(first, [then])
 
     def settle(self) -> None:
         """Put on record what fences mean that the last leader ended, and died before it could; and keep to an

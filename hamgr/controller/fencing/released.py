@@ -3,19 +3,22 @@
 The scheduler orders every start after the fence. On a host with many disks each is detached at its own time, and one
 that hangs would hold up all. A resource is free once the proofs that are on record cover every disk of it, and of all
 that it lives with: the members of its group, and what it is colocated with. What it is ordered after still goes first,
-since those edges of the transition stay.
+since those edges of the transition stay; what is ordered after it is not waited for.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Group, Primitive, Resource
 from hamgr.clusterfile.agents import Agents, capabilities_of
-from hamgr.controller.transition.disk_order import disks_of, holds_disk
+from hamgr.controller.transition.disk_order import MAKE_PODS, disks_of, holds_disk
 from hamgr.controller.tree import tree, values_of
 from hamgr.fencer.records import FenceRecord, VolumeRef
+from hamgr.kube.objects import pod_name
 from hamgr.scheduler.transition import Transition
 
 
@@ -39,6 +42,21 @@ def proofs_needed(cib: Cib, agents: Agents, node: str, volumes: Sequence[VolumeR
         each = [needed[name] for name in together]
         needed |= dict.fromkeys(together, frozenset[str]().union(*each) if all(each) else frozenset())
     return {part.id: needed[top.id] for top in cib.resources if needed[top.id] for part in tree(top)}
+
+
+def released_together(cib: Cib, node: str) -> tuple[tuple[str, ...], ...]:
+    """For `Target.together`: the pods there of resources that are free only together."""
+    state = history.node_state(cib, node)
+    started = {entry.id: entry.started.params for entry in state.resources if entry.started and history.may_run(entry)}
+    pods = {name: _pod(name, params, node) for name, params in started.items() if params.keys() & MAKE_PODS}
+    of_tops = {top.id: [pods[part.id] for part in tree(top) if part.id in pods] for top in cib.resources}
+    several = (frozenset([name]) for name, its in of_tops.items() if len(its) > 1)
+    found = (sorted(pod for name in tops for pod in of_tops[name]) for tops in _joined([*several, *_colocated(cib)]))
+    return tuple(tuple(each) for each in found if len(each) > 1)
+
+
+def _pod(resource: str, params: Mapping[str, str], node: str) -> str:
+    return f"{params.get('namespace') or 'default'}/{pod_name(resource, node)}"
 
 
 class _Found:
@@ -76,7 +94,7 @@ class _Found:
         if any(holds_disk(self._agents, primitive.agent, params) for params in known):
             each = [self._of_claim[disk] for params in known for disk in disks_of(params)]
             return set[str]().union(*each) if each and all(each) else None
-        pods = {f"{params.get('namespace') or 'default'}/{primitive.id}-{self._node}" for params in known if params}
+        pods = {_pod(primitive.id, params, self._node) for params in known if params}
         return {volume for pod in pods for volume in self._of_pod[pod]} or None
 
 
@@ -101,3 +119,20 @@ def _colocated(cib: Cib) -> Iterator[frozenset[str]]:
 def waiting_for_it(transition: Transition, resources: Collection[str]) -> tuple[int, ...]:
     """The actions on these resources, which need not wait for the fence."""
     return tuple(a.id for a in transition.actions if a.kind != "crm" and a.resource in resources)
+
+
+def stops_before(cib: Cib, transition: Transition, resources: Collection[str]) -> set[tuple[int, int]]:
+    """The edges by which the stops of these resources wait for those of others that were lost with a node: what is
+    ordered after them is stopped before them. The fence has kept to no order, and nothing is left to be done there."""
+    tops = {part.id: top.id for top in cib.resources for part in tree(top)}
+    ends = {action.id: action for action in transition.actions if action.task in ("stop", "stopped")}
+    whole = {number: tops.get(base_of(action.resource)) for number, action in ends.items()}
+    running = {whole[number] for number, action in ends.items() if action.kind != "pseudo"}
+    among = ((first, then) for first, then in transition.edges if first in ends and then in ends)
+    return {
+        (first, then)
+        for first, then in among
+        if ends[then].resource in resources
+        and whole[first] != whole[then]
+        and running.isdisjoint((whole[first], whole[then]))
+    }

@@ -24,7 +24,9 @@ from hamgr.controller.transition.one_action import alone
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.transition.standbys import may_stay
 from hamgr.controller.transition.unfinished_starts import after_unfinished_starts
+from hamgr.kube.objects import pod_name
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.scheduler.unpack.status import read_options
@@ -141,8 +143,14 @@ class Scheduling:
     def run_of(self, transition: Transition, why: str) -> TransitionRun:
         """A transition to be carried out from now on."""
         limits = Limits.of(read_options(self._cluster.cib(), int(self._parts.now())))
-        began, leader_id = self._parts.clock(), self._parts.leader_id
-        return TransitionRun.of(self._cluster_state.next_transition(), transition, began, why, leader_id, limits)
+        return self._run(self._cluster_state.next_transition(), transition, transition, limits, why)
+
+    def _run(self, number: int, walked: Transition, whole: Transition, limits: Limits, why: str) -> TransitionRun:
+        run = TransitionRun.of(number, walked, self._parts.clock(), why, self._parts.leader_id, limits)
+        started = {pod_name(action.resource, action.node) for action in walked.actions if action.task == "start"}
+        run.planned = may_stay(whole, self._cluster.configured, self._cluster.agents)
+        run.may_stay = tuple(name for name in run.planned if name in started)
+        return run
 
     def _settle(self) -> str:
         """Why the scheduler was asked; that is settled now."""
@@ -205,8 +213,7 @@ class Scheduling:
             told = facts(line, self._cluster.cib())
             self._recorder.emit("decision", describe(line), resource=line.resource, node=line.node or line.dest, **told)
         self._timing.note_begun(walked)
-        began, leader_id = self._parts.clock(), self._parts.leader_id
-        return TransitionRun.of(number, walked, began, why, leader_id, limits, whole)
+        return self._run(number, walked, whole, limits, why)
 
     def _waits_for_first_members(self) -> bool:
         join_wait_s = self._parts.settings.join_wait_s

@@ -12,7 +12,7 @@ disks only whose driver is trusted to detach at the storage (`fencing.drivers`):
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import replace
@@ -38,7 +38,6 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.standby.room import Room
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
@@ -83,6 +82,7 @@ from hamgr.scheduler.transition import GraphAction
 _AGAIN_S = 10.0
 _BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
 _SOON_S = 1.0  # while one standby gives way to another
+_TRIES = 4  # so soon after each other: right after a move the attach-detach controller has yet to tell of it
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
 _UNSURE_S = 600.0  # after its return, for so long a kubelet may turn out not to have
 _REPLACE_S = 60.0  # between two pods that take the place of a useless one: a full node refuses each
@@ -225,6 +225,7 @@ class Parking:
         self._unsettled: set[str] = set()  # resources whose standby gives way to a better one, or to a new one
         self._wanted: dict[str, str] = {}  # resource: the node on which a pod of it should be parked
         self._refusals: dict[str, OpResult] = {}  # resource: the last attempt to park it, if that has failed
+        self._tries: Counter[str] = Counter()  # resource: the attempts that have failed since it was last started
         self._room = Room(parts.cluster_name, parts.clock)
         self._crowded: dict[str, str] = {}  # resource: the node on which none is, for lack of room
         self._under_way: object = None  # as it was last seen, and since when it is so
@@ -232,7 +233,8 @@ class Parking:
         self._successors: dict[_Question, tuple[Cib, _Answer]] = {}
         self._asked_at = -inf  # since when these answers were gathered
         self._replaced: dict[str, tuple[float, str]] = {}  # resource: when a standby last went, for which template
-        self._cleared = 0  # the number of the last transition whose way was cleared
+        self._cleared = (0, False)  # the last transition whose way was cleared, and whether it was warming standbys
+        self._warmed = (0, -inf)  # the last one for whose moves pods were parked, and when
 
     def standby_of(self, resource: str) -> str:
         """The node on which a warm parked pod of a resource waits; empty: there is none."""
@@ -249,6 +251,21 @@ class Parking:
             if not any(e.id == resource and history.is_active(e) for e in self._cluster_state.state(node).resources):
                 return node
         return ""
+
+    def serves(self, resource: str) -> bool:
+        """Whether a pod of it is ready."""
+        return self._cache is not None and any(map(_serves, self._pods(resource, self._cache)))
+
+    def could_warm(self, resource: str, node: str) -> bool:
+        """Whether a resource serves, has no warm standby on that node, and could get one there."""
+        cache, primitive = self._cache, self._cluster.configured.primitives.get(resource)
+        if cache is None or primitive is None or not self._parkable(primitive) or not self.serves(resource):
+            return False
+        pods, run = self._pods(resource, cache), self._transitions.run
+        is_refused = run is not None and run.number == self._warmed[0] and self._tries[resource] >= _TRIES
+        if is_refused or node in self._warm(pods, cache) or node in self._room.full_for(resource):
+            return False
+        return self._could_mount(node, pods, cache) and all(self._is_safe(pod, cache) for pod in pods)
 
     def _warm(self, pods: Iterable[Obj], cache: Cache) -> list[str]:
         """The nodes on which a warm parked pod waits."""
@@ -267,10 +284,16 @@ class Parking:
 
     def note_result(self, result: OpResult) -> None:
         """Of any action."""
-        if result.op.task == "park":
-            self._refusals.pop(result.op.name, None)
-            if result.rc is not Ocf.OK:
-                self._refusals[result.op.name] = result
+        name, task = result.op.name, result.op.task
+        if task == "park" and result.rc is not Ocf.OK:
+            self._refusals[name] = result
+            self._tries[name] += 1
+            if self._tries[name] < _TRIES:
+                self._unsettled.add(name)
+        elif task == "park":
+            self._refusals.pop(name, None)
+        elif task in ("start", "stop"):
+            del self._tries[name]
 
     def refusals(self) -> dict[str, str]:
         """Of each resource, why it has no warm pod where one is `wanted`, as far as that is known."""
@@ -299,17 +322,31 @@ class Parking:
         goes by what was decided when it began; who was to take over then may have been banned since.
         """
         run = self._transitions.run
-        if run is None or run.number == self._cleared or self._cache is None:
+        if run is None or self._cache is None or (run.number, bool(run.held)) == self._cleared:
             return
-        self._cleared = run.number
-        # After a cleanup nothing is on record of what serves, until its probe has answered.
-        probed = {action.resource for action in run.transition.actions if is_probe(action)}
-        serving = {resource for resource in probed if any(map(_serves, self._pods(resource, self._cache)))}
-        stay, moved, active = run.planned, run.resources_to_move(), self._active() | serving
-        for pod in self.parked():
+        self._cleared = run.number, bool(run.held)
+        serving_on = {run.actions[stop].resource for stop in run.held}
+        moved, active = run.resources_to_move() - serving_on, self._active()
+        for pod in (pod for pod in self.parked() if name_of(pod) not in run.planned):
             resource = instance_of(pod)
-            if name_of(pod) not in stay and (resource in moved or resource not in active):
+            # After a cleanup nothing is on record of what serves, until its probe has answered.
+            if resource in moved or not (resource in active or self.serves(resource)):
                 self._send_away(pod)
+
+    def warm_up(self) -> None:
+        """Have pods parked where the moves go that wait for them (`warming`). Again and again: an earlier pod may
+        still have the name."""
+        run, now = self._transitions.run, self._clock()
+        if run is None or run.ended or not run.warming or (run.number, now - _SOON_S) < self._warmed:
+            return
+        for start in run.warming if run.number != self._warmed[0] else ():
+            del self._tries[start.resource]
+        self._warmed = run.number, now
+        there = {(instance_of(pod), node_of(pod)) for pod in self.parked() if not has_ended(pod)}
+        for start in (each for each in run.warming if (each.resource, each.node) not in there):
+            if start.agent is not None and self.could_warm(start.resource, start.node):
+                self._room.take(start.node, start.resource)
+                self._order("park", start.node, start.resource, start.agent, start.params)
 
     def parked(self) -> list[Obj]:
         """The parked pods that stay."""

@@ -30,6 +30,12 @@ class Standbys(Protocol):
     def running_standby_of(self, resource: str) -> str:
         """One that has the disk already."""
 
+    def serves(self, resource: str) -> bool:
+        """Whether the pod that they stand by for is ready."""
+
+    def could_warm(self, resource: str, node: str) -> bool:
+        """Whether none is warm on that node, and one could be."""
+
 
 class StandbyPreference:
     """Sets standbys' marks and takes them away. Used by the control thread alone."""

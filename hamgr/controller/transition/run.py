@@ -12,7 +12,6 @@ from hamgr.controller.transition.graph import TransitionGraph
 from hamgr.controller.transition.limits import Limits
 from hamgr.executor.executor import ENDS_MONITORS
 from hamgr.executor.operations import OpResult
-from hamgr.kube.objects import pod_name
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _UNKNOWN = 193  # the exit code that Pacemaker writes for an operation under way
@@ -24,7 +23,9 @@ _NAMED = 6
 class TransitionRun:
     """The transition that is being carried out. `began` is monotonic seconds, `leader_id` whose it is.
 
-    planned: the pods that the scheduler would start by and by, with what was put off for now.
+    may_stay: the parked pods that may have the disks which it releases, by their names. planned: the same by the
+    scheduler's whole answer, with what was put off for now. held: the stops that wait until a standby is warm for each
+    of the starts `warming`.
     """
 
     number: int
@@ -34,7 +35,10 @@ class TransitionRun:
     why: str
     leader_id: str
     limits: Limits
+    may_stay: tuple[str, ...] = ()
     planned: tuple[str, ...] = ()
+    warming: tuple[GraphAction, ...] = ()
+    held: frozenset[int] = frozenset()
     actions: dict[int, GraphAction] = field(default_factory=dict)
     keys: dict[str, int] = field(default_factory=dict)  # transition key: action
 
@@ -47,11 +51,10 @@ class TransitionRun:
         why: str,
         leader_id: str,
         limits: Limits,
-        plan: Transition | None = None,
     ) -> TransitionRun:
-        """Begin to walk a transition. plan: the scheduler's whole answer, if something of it was put off."""
+        """Begin to walk a transition."""
         graph = TransitionGraph(transition.actions, transition.edges)
-        run = cls(number, transition, graph, began, why, leader_id, limits, pods_to_start(plan or transition))
+        run = cls(number, transition, graph, began, why, leader_id, limits)
         for action in transition.actions:
             run.actions[action.id] = action
             run.keys[run.key_of(action)] = action.id
@@ -89,10 +92,6 @@ class TransitionRun:
     def admitted(self, ready: Sequence[GraphAction], others: Iterable[GraphAction]) -> list[GraphAction]:
         """Which of these may begin, by the configured limits. others: what is under way besides."""
         return self.limits.admit(ready, [*others, *(self.actions[i] for i in self.graph.in_flight)])
-
-    def pods_to_start(self) -> tuple[str, ...]:
-        """The names that the pods have, or would have, of all that it starts."""
-        return pods_to_start(self.transition)
 
     def key_of(self, action: GraphAction) -> str:
         """Pacemaker's transition key, by which a result finds its action again."""
@@ -139,7 +138,7 @@ class TransitionRun:
         meanwhile is its own doing, or Kubernetes', which detaches a disk as soon as no pod uses it."""
         if self.graph.abort_reason is not None:
             return False
-        open_ids = self.graph.waiting | self.graph.in_flight
+        open_ids = (self.graph.waiting | self.graph.in_flight) - self.held
         chosen = (self.actions[i] for i in open_ids if self.actions[i].node == node)
         return any(a.task == "stonith" or (a.task == "stop" and a.resource == instance) for a in chosen)
 
@@ -190,11 +189,6 @@ class TransitionRun:
             notify_type=action.meta.get("notify_type", ""),
             notify_operation=action.meta.get("notify_operation", ""),
         )
-
-
-def pods_to_start(transition: Transition) -> tuple[str, ...]:
-    """As `TransitionRun.pods_to_start`."""
-    return tuple(sorted({pod_name(a.resource, a.node) for a in transition.actions if a.task == "start"}))
 
 
 def concluded(begun: Result, result: OpResult) -> Result:

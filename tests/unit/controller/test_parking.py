@@ -1004,3 +1004,172 @@ def test_a_standby_on_a_node_without_the_driver_is_not_warm() -> None:
     pods.having = ("n1",)
     assert not parking.standby_of("db")
     assert "n2 lacks the CSI driver" in parking.refusals()["db"]
+
+
+def test_a_refresh_leaves_the_standby_also_while_its_probe_is_that_of_an_earlier_transition() -> None:
+    world = at_rest("n3", text=FILE.replace("constraints:", "  - {id: web, agent: dummy}\nconstraints:"))
+    for node in ("n1", "n2"):
+        world.cluster_state.update(node, lambda state: replace(state, resources=()))
+    world.transitions.reschedule("cleaned up")
+    world.until(lambda: bool(world.ops("monitor", "db")))
+    for op in world.ops("monitor", "web"):
+        world.end(op)
+    world.advance()
+    assert world.transitions.run is not None
+    assert {each.resource for each in world.transitions.left_operations} == {"db"}
+    parking_of(world, Pods(n1=False, n2=True)).clear_the_way()
+    assert world.ops("unpark") == []
+
+
+BOTH = """\
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - group: g
+    members:
+      - {id: disk, agent: volume, params: {claim: data}}
+      - {id: db, agent: pod, params: {image: "db:1", claim: data, mount_path: /data}}
+      - {id: svc, agent: service, params: {service: s, resource: db}}
+  - {id: app, agent: pod, params: {image: "app:1", claim: files, mount_path: /data}}
+constraints:
+  - location: {resource: g, node: n1, score: 50}
+  - location: {resource: app, node: NODE, score: 50}
+"""
+
+
+def both(node: str, constraint: str = "") -> str:
+    return BOTH.replace("NODE", node) + (f"  - {constraint}\n" if constraint else "")
+
+
+@pytest.mark.parametrize("how", ["crash", "standby"])
+@pytest.mark.parametrize(
+    ("text", "staying"),
+    [
+        (both("n1"), {"db-n2", "app-n2"}),
+        (both("n1", "order: {first: g, then: app}"), {"db-n2"}),
+        (both("n1", "order: {first: app, then: g}"), {"app-n2"}),
+        (both("n2", "order: {first: app, then: g}"), {"db-n2"}),
+        (both("n2", "order: {first: g, then: app}"), {"db-n2"}),
+        (both("n2", "colocation: {resource: app, with: g, score: -INFINITY}"), set()),
+    ],
+    ids=["unrelated", "before", "after", "after what runs on", "before what is there", "apart"],
+)
+def test_no_standby_gets_its_disk_whose_start_has_to_wait_for_another_application(
+    how: str, text: str, staying: set[str]
+) -> None:
+    """Kubernetes started it with the release, against the order, and the status had it as stopped."""
+    world = at_rest("n3", text=text)
+    if how == "crash":
+        world.lose("n1")
+        world.until(lambda: bool(world.fencer.running))
+        (record,) = world.fencer.running.values()
+        told = record.target.parked_may_stay or ()
+    else:
+        world.cluster_state.set_overrides(world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
+        world.transitions.reschedule("test")
+        world.until(lambda: bool(world.ops("stop", "db")))
+        told = world.ops("stop", "db")[0].meta["parked_may_stay"].split()
+    assert {"db-n2", "app-n2"}.intersection(told) == staying
+
+
+class ColdMove:
+    """`g` is to go from n1 to n3, and its standby is on n2."""
+
+    def __init__(self, text: str = both("n2"), before: Callable[[World, Pods], object] = lambda *_: None) -> None:
+        self.world, self.pods = at_rest(text=text), Pods(n1=False, n2=True)
+        self.parking = parking_of(self.world, self.pods)
+        self.world.serves, self.world.could_warm = self.parking.serves, self.parking.could_warm
+        before(self.world, self.pods)
+        state = self.world.cluster_state
+        state.set_overrides(state.overrides.ban("g", "n1", "", None).ban("g", "n2", "", None))
+        self.world.transitions.reschedule("test")
+
+    def round(self, after_s: float = 0.0) -> set[str]:
+        """What is under way after it."""
+        self.world.time += after_s
+        self.world.advance()
+        self.parking.clear_the_way()
+        self.parking.warm_up()
+        return {f"{op.task} {op.name}@{op.node}" for op in self.world.executor.in_flight}
+
+    def park(self, rc: Ocf = Ocf.OK) -> None:
+        assert self.round() == {"park db@n3"}
+        self.parking.note_result(OpResult(self.world.executor.in_flight.pop(), rc, ExecStatus.DONE))
+        self.pods.nodes |= {"n3": True} if rc is Ocf.OK else {}
+
+
+BEGUN = {"stop svc@n1", "unpark db@n2"}
+
+
+def warm_on_n3(_world: World, pods: Pods) -> None:
+    pods.nodes["n3"], pods.in_use["n3"] = True, [Volume("pv-data", pods.driver, "disk-data").unique_name]
+
+
+def test_a_planned_move_serves_on_and_keeps_its_standby_until_one_is_warm_where_it_goes() -> None:
+    move = ColdMove()
+    move.park()
+    assert move.round(after_s=9) == set()
+    assert not move.world.transitions.idle
+    warm_on_n3(move.world, move.pods)
+    assert move.round() == BEGUN
+
+
+def test_so_does_what_is_restarted_for_it() -> None:
+    assert ColdMove(both("n2", "order: {first: g, then: app}")).round() == {"park db@n3"}
+
+
+def test_it_waits_no_longer_for_being_decided_anew_and_no_pod_is_parked_after_that() -> None:
+    move = ColdMove()
+    assert move.round() == {"park db@n3"}
+    move.world.transitions.reschedule("something else")
+    assert move.round(after_s=10) == {"park db@n3"}
+    assert move.round(after_s=6) == BEGUN
+
+
+def test_nor_for_a_standby_that_is_refused() -> None:
+    move = ColdMove()
+    for _ in range(4):
+        move.world.time += 1
+        move.park(Ocf.ERR_GENERIC)
+    assert move.round() == BEGUN
+
+
+def test_a_standby_that_is_refused_is_tried_again_soon_and_then_seldom() -> None:
+    """The first attempt after a move comes too early as a rule, and the next one came ten seconds later."""
+    world = at_rest("n3")
+    parking, tried = parking_of(world, Pods(n1=False)), []
+    for second in range(20):
+        if orders(world, None, parking):
+            tried.append(second)
+            parking.note_result(OpResult(world.executor.in_flight.pop(), Ocf.ERR_GENERIC, ExecStatus.DONE))
+        world.time += 1
+    assert tried == [0, 1, 2, 3, 13]
+
+
+def fail(world: World, name: str) -> None:
+    world.report(next(op for op in world.executor.monitors.values() if op.name == name), 1)
+
+
+@pytest.mark.parametrize("seen_by", ["watch", "monitor"])
+def test_nor_once_it_serves_no_more(seen_by: str) -> None:
+    move = ColdMove()
+    move.park()
+    if seen_by == "watch":
+        move.pods.crashing.add("n1")
+    else:
+        fail(move.world, "db")
+    assert move.round() == BEGUN
+
+
+@pytest.mark.parametrize(
+    "before",
+    [warm_on_n3, lambda world, _: fail(world, "disk"), lambda _, pods: setattr(pods, "driver", "untrusted")],
+    ids=["warm", "failed", "never parked"],
+)
+def test_a_move_that_would_gain_nothing_begins_at_once(before: Callable[[World, Pods], object]) -> None:
+    assert ColdMove(before=before).round() == BEGUN
+
+
+def test_and_one_for_which_the_recovery_of_another_would_wait() -> None:
+    move = ColdMove(both("n2", "order: {first: g, then: app}"), lambda world, _: fail(world, "app"))
+    assert move.round() == {"stop app@n2", "unpark db@n2"}

@@ -6,9 +6,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fixtures.desk import Desk
 from fixtures.leader_world import World, cluster_file
 
 from hamgr.controller.fencing.forecast import waits
+from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, Phase, PodRef, Proof, VolumeRef
 
 GROUP = """
@@ -125,6 +127,8 @@ def test_what_is_colocated_is_free_together(other: str) -> None:
         ),
         ("  - order: {first: g-b, then: g-a}\n", "ab"),
         ("  - order: {first: other, then: g-a}\n", ""),
+        ("  - order: {first: g-a, then: g-b}\n", "a"),
+        ("  - order: {first: g-a, then: other}\n", "a"),
     ],
 )
 @pytest.mark.parametrize("proved", ["a", "b", "ab"])
@@ -176,3 +180,19 @@ def test_nothing_goes_back_to_a_node_that_returns_while_it_is_being_fenced(round
         for op in list(world.executor.in_flight):
             world.end(op)
     assert world.where("a") in (["n1"], ["n3"])
+
+
+def test_the_fence_is_told_whose_disks_are_released_together() -> None:
+    assert crashed()[1].target.together == ()
+    _, record = crashed(f"{FILE}  - colocation: {{resource: g-a, with: g-b}}\n")
+    assert read_record(record.to_json()).target.together == (("default/a-n2", "default/b-n2"),)
+
+
+def test_what_still_waits_for_the_fence_of_a_node_that_is_back_is_critical() -> None:
+    world, record = crashed()
+    release(world, record, "a")
+    world.join("n2")
+    world.advance()
+    (found,) = (each for each in Desk(world).look().findings if each.code == "fencing")
+    assert found.severity == "critical"
+    assert found.text.startswith("n2 is being fenced: b-disk, b, other can be started again once that has ended")

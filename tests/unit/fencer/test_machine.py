@@ -235,6 +235,19 @@ def test_a_disk_that_is_gone_is_proved_and_released_while_another_one_is_still_t
     assert record.attached_again(["pv-1"]).released == ()
 
 
+@pytest.mark.parametrize(("together", "step"), [(("ns/a", "ns/b"), Wait), (("ns/a", "ns/c"), Act)])
+def test_but_not_released_if_its_standby_would_start_without_what_belongs_with_it(
+    together: tuple[str, ...], step: type
+) -> None:
+    other = replace(DISK, pv="pv-2", handle="h2", attachment="va-2", attachment_uid="u2", users=("ns/b",))
+    volumes, target = (replace(DISK, users=("ns/a",)), other), Target("n1", together=(together,))
+    record = a_record(phase=Phase.DETACH, volumes=volumes, pods=(), target=target)
+    now = Seen(attachments={"pv-2": AttachmentSeen("u2", "va-2", leaving=True)}, node=NodeSeen(in_use=(IN_USE,)))
+    proved = next_step(record, now)
+    assert isinstance(proved, machine.Prove)
+    assert isinstance(next_step(replace(record, released=proved.proofs), now), step)
+
+
 @pytest.mark.parametrize(
     ("isolation", "expected"),
     [

@@ -1,0 +1,70 @@
+"""A planned move waits until a standby is warm where it goes, and serves meanwhile.
+
+A kubelet mounts nothing for a new pod before its next report, ten seconds later at most. The move takes as long either
+way; this way no client waits for it. `Parking` makes the pods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from hamgr.cib import history
+from hamgr.controller.parts import Parts
+from hamgr.controller.standby.preference import Standbys
+from hamgr.controller.transition.run import TransitionRun
+from hamgr.controller.transition.standbys import planned_moves, stops_to_hold
+from hamgr.kube.objects import pod_name
+from hamgr.scheduler.transition import GraphAction
+
+_PATIENCE_S = 15.0  # one report of the kubelet, and some seconds for the pod
+
+
+class Warming:
+    """Sets `TransitionRun.warming` and `held`. Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, standbys: Standbys, end_parking: Callable[[], None]) -> None:
+        """end_parking: as `InFlight.end_parking`."""
+        self._cluster = parts.cluster
+        self._cluster_state = parts.cluster_state
+        self._recorder = parts.recorder
+        self._clock = parts.clock
+        self._standbys = standbys
+        self._end_parking = end_parking
+        self._until: dict[tuple[str, str], float] = {}  # by resource and node: a transition may be left meanwhile
+
+    def begin(self, run: TransitionRun) -> None:
+        """Before anything of a new transition is begun."""
+        configured, now = self._cluster.configured, self._clock()
+        moves = planned_moves(run.transition, configured, self._is_sound)
+        self._until = {_way(each): self._until.get(_way(each), now + _PATIENCE_S) for each in moves}
+        cold = [each for each in moves if pod_name(*_way(each)) in run.may_stay and self._is_awaited(each)]
+        if cold and (held := stops_to_hold(run.transition, cold, configured, self._is_sound)):
+            run.warming, run.held = tuple(cold), held
+            more = f" (and those of {len(cold) - 1} more)" if len(cold) > 1 else ""
+            resource, node = _way(cold[0])
+            text = f"{resource} serves on until its standby on {node}{more} is warm, for {_PATIENCE_S:g} s at most"
+            self._recorder.emit("warming", text, resource=resource, node=node)
+
+    def advance(self, run: TransitionRun) -> None:
+        """Let the moves begin once all standbys are warm that will be, or one of these resources serves no more."""
+        if not run.held:
+            return
+        if not any(map(self._is_awaited, run.warming)) or not all(
+            self._standbys.serves(a.resource) for a in run.warming
+        ):
+            self._end_parking()
+            run.warming, run.held = (), frozenset()
+
+    def forget(self) -> None:
+        """Nothing is to be done: the same move, ordered later on, has its own time."""
+        self._until.clear()
+
+    def _is_awaited(self, start: GraphAction) -> bool:
+        return self._clock() < self._until[_way(start)] and self._standbys.could_warm(*_way(start))
+
+    def _is_sound(self, stop: GraphAction) -> bool:
+        return not history.awaits_stop(self._cluster_state.state(stop.node), stop.entry)
+
+
+def _way(start: GraphAction) -> tuple[str, str]:
+    return start.resource, start.node

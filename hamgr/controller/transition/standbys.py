@@ -1,0 +1,87 @@
+"""What a transition means for parked pods: which may have their disks, and which moves can wait for one. Pure.
+
+Kubernetes starts a parked pod as soon as its disk is free. It knows no order constraints.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+
+from hamgr.cib.instances import base_of
+from hamgr.clusterfile.agents import Agents, capabilities_of
+from hamgr.controller.transition.disk_order import holds_disk
+from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.putting_off import ASIDES
+from hamgr.controller.transition.ties import in_line_with
+from hamgr.controller.tree import Configured
+from hamgr.kube.objects import pod_name
+from hamgr.scheduler.transition import GraphAction, Transition
+
+
+def may_stay(transition: Transition, configured: Configured, agents: Agents) -> tuple[str, ...]:
+    """The names that the pods have, or would have, of all that it starts as soon as their disks are there: not of what
+    waits for another application to be started or promoted, or to leave that node."""
+    starts = [action for action in transition.actions if action.task == "start"]
+    deeds = [action for action in transition.actions if _is_of_an_application(action, agents)]
+    first = {action.id for action in deeds if action.task in ("start", "promote")}
+    late = with_what_waits(transition.edges, (then for one, then in transition.edges if one in first))
+    late.update(_after_others_have_left(transition, deeds, configured))
+    return tuple(sorted({pod_name(start.resource, start.node) for start in starts if start.id not in late}))
+
+
+def _is_of_an_application(action: GraphAction, agents: Agents) -> bool:
+    if action.kind != "rsc" or action.agent is None or action.agent.standard == "stonith":
+        return False
+    return not (capabilities_of(agents, action.agent).runs_nothing or holds_disk(agents, action.agent, action.params))
+
+
+def _after_others_have_left(
+    transition: Transition, deeds: Collection[GraphAction], configured: Configured
+) -> Iterator[int]:
+    """The starts that wait for a stop on their node, but for those of their own clone and of what depends on them."""
+    stops = {action.resource: action for action in transition.actions if action.task == "stop"}
+    coming = [a for a in deeds if a.task == "start" and a.resource in stops and stops[a.resource].node != a.node]
+    nodes = {start.node for start in coming}
+
+    def whole(action: GraphAction) -> str:
+        return configured.clones.get(base_of(action.resource), action.resource)
+
+    for stop in (action for action in deeds if action.task == "stop" and action.node in nodes):
+        behind = with_what_waits(transition.edges, [stop.id])
+        there = (start for start in coming if start.node == stop.node and start.id in behind)
+        yield from (a.id for a in there if stops[a.resource].id not in behind and whole(a) != whole(stop))
+
+
+def planned_moves(
+    transition: Transition, configured: Configured, is_sound: Callable[[GraphAction], bool]
+) -> list[GraphAction]:
+    """The starts of what it takes from one node to another though it has not failed; not of a clone's instances.
+
+    is_sound: of a stop, whether its instance has not failed.
+    """
+    return [start for stop, start in _pauses(transition, configured, is_sound) if stop.node != start.node]
+
+
+def stops_to_hold(
+    transition: Transition,
+    starts: Collection[GraphAction],
+    configured: Configured,
+    is_sound: Callable[[GraphAction], bool],
+) -> frozenset[int]:
+    """The stops that have to wait if what moves by these starts is to serve on. None, if anything would wait with them
+    that is down, has failed, or is to end."""
+    names = in_line_with(configured.cib, {start.resource for start in starts})
+    stops = frozenset(a.id for a in transition.actions if a.task == "stop" and base_of(a.resource) in names)
+    harmless = {action.id for pause in _pauses(transition, configured, is_sound) for action in pause}
+    waiting = with_what_waits(transition.edges, stops) - harmless
+    is_urgent = any(a.id in waiting and a.kind != "pseudo" and a.task not in ASIDES for a in transition.actions)
+    return frozenset() if is_urgent else stops
+
+
+def _pauses(
+    transition: Transition, configured: Configured, is_sound: Callable[[GraphAction], bool]
+) -> list[tuple[GraphAction, GraphAction]]:
+    """Stop and start of each primitive that has both and has not failed, outside of clones."""
+    real = [a for a in transition.actions if a.kind == "rsc" and base_of(a.resource) not in configured.clones]
+    stops = {action.resource: action for action in real if action.task == "stop" and is_sound(action)}
+    return [(stops[action.resource], action) for action in real if action.task == "start" and action.resource in stops]
