@@ -72,7 +72,7 @@ def test_the_leader_leaves_the_databases_host(live):
     leader, fences = live.leader(), len(live.fences())
     if live.host() != leader:
         assert live.hamgr("move", "database", leader).returncode == 0
-        live.wait(lambda: live.active_pod() and live.host() == leader)
+        live.wait(lambda: live.serves_on(leader))
         assert live.hamgr("clear", "database").returncode == 0
     live.await_whole()
     before = live.identity()

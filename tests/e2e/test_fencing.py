@@ -29,7 +29,7 @@ def test_fencing_a_healthy_pod_moves_it_with_proof_and_cleanup_lets_it_come_back
     assert live.status().failcounts == ()  # nor is it barred from there
     with live.writing("back"):
         assert live.hamgr("move", "database", host).returncode == 0
-        live.wait(lambda: live.active_pod() and live.host() == host)
+        live.wait(lambda: live.serves_on(host))
     assert live.hamgr("clear", "database").returncode == 0
 
 

@@ -26,7 +26,7 @@ def _backup(node: str) -> dict[str, object]:
 def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
     host, standby = live.host(), live.standby()
     (third,) = {"n1", "n2", "n3"} - {host, standby}
-    fences = len(live.fences())
+    fences, earlier = len(live.fences()), live.events()
     with live.writing(where.split()[-1]):
         live.request("post", _PODS, _backup(standby if where == "beside the standby" else third))
         live.wait(lambda: live.said()[0] == 1)
@@ -37,7 +37,8 @@ def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
         live.request("delete", f"{_PODS}/backup")
         live.wait(lambda: live.moved_from(host))
     assert [record.target.node for record in live.fences()[fences:]] == [host]
-    assert not [event.text for event in live.events() if "start of" in event.text and "failed" in event.text]
+    told = [event.text for event in live.events() if event not in earlier]
+    assert not [text for text in told if "start of" in text and "failed" in text]
     live.sandbox.start(host)
     live.await_whole()
 

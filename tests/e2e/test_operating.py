@@ -20,12 +20,24 @@ def test_a_planned_move_there_and_back(live):
     there = next(name for name in ("n1", "n2", "n3") if name != host)
     with live.writing("move") as writer:
         assert live.hamgr("move", "database", there).returncode == 0
-        live.wait(lambda: live.active_pod() and live.host() == there)
+        live.wait(lambda: live.serves_on(there))
         live.await_more(writer)
         assert live.hamgr("clear", "database").returncode == 0
         live.await_whole()
         assert live.host() == there
     assert len(live.fences()) == fences  # an orderly move needs no force
+
+
+def test_a_move_past_the_standby_serves_on_while_one_is_parked_where_it_goes(live):
+    host, earlier = live.host(), live.events()
+    (third,) = {"n1", "n2", "n3"} - {host, live.standby()}
+    with live.writing("cold"):
+        live.hamgr("move", "database", third, "--once", "--wait")
+    assert live.serves_on(third)
+    told = [event for event in live.events() if event not in earlier]
+    assert {event.node for event in told if event.code == "warming"} == {third}
+    assert not [event.text for event in told if "failed" in event.text]
+    live.await_whole()
 
 
 def test_ban_and_clear(live):

@@ -32,8 +32,8 @@ from hamgr.controller.status.leaves import SERVICE, down_in, has_promoted, is_do
 from hamgr.kube.objects import pod_name
 
 PARKING_S = 25.0
-"""Seconds for which a pod that is being parked is no finding: another attempt 10 s after the first ones, then the kubelet's
-next report of the disk, 10 s later at most, and some for the pod itself."""
+"""Seconds for which a pod that is being parked is no finding: another attempt 10 s after the first ones, then the
+kubelet's next report of the disk, 10 s later at most, and some for the pod itself."""
 _NOT_WARM = "standby-not-warm"
 
 
