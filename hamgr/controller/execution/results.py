@@ -137,11 +137,8 @@ class OperationResults:
             self._cluster_state.update(node, lambda state: history.outdated(state, name))
         if result.op.task == "stop" and executed.failed:  # its monitors have ended all the same
             self._cluster_state.update(node, lambda state: history.forget_recurring_of(state, name))
-        if action is not None and (
-            (found(action, executed.rc) and known is None)
-            or _has_reloaded(action, executed)
-            or self._is_unsure(action, executed)
-        ):
+        is_new_find = action is not None and found(action, executed.rc) and known is None
+        if action is not None and (is_new_find or _has_reloaded(action, executed) or self._is_unsure(action, executed)):
             self._actions.note_started(action)
         self._take_attributes(result)
         if result.op.task in ("promote", "demote"):
@@ -150,6 +147,8 @@ class OperationResults:
             self._end_orders(result.op.name, node)
             self._outrank(result)
         failed = has_failed(executed)
+        if is_new_find:  # no start tells that it is back: a standby that Kubernetes has started, say
+            result = replace(result, acted=True, reason=result.reason or "it runs there already")
         self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
         if was_degraded and not failed and not history.is_degraded(self._cluster_state.state(node), name):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)

@@ -15,11 +15,12 @@ from contextlib import suppress
 from random import Random
 
 import pytest
-from fixtures.day_world import Day
+from fixtures.day_world import Day, file_with
 from fixtures.leader_world import NODES
 from fixtures.long import long_after
 from fixtures.stepped_world import GROUP, SET
 
+from hamgr.cib import history
 from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
@@ -121,3 +122,16 @@ def test_all_is_well_again_once_the_orders_are_taken_back(seed: int) -> None:
     day.leave("leader")
     day.rest()
     assert day.done == [], story
+
+
+def test_what_a_probe_finds_running_is_told_unless_that_was_known() -> None:
+    """No start tells of a standby that Kubernetes has started: `hamgr incident` had it down for ever."""
+    day = Day(file_with("group"))
+    day.rest()
+    day.order("cleanup", everything=True)
+    day.rest()
+    assert not [text for _, text in day.told if "runs there already" in text]
+    day.cluster_state.update(day.where("db")[0], lambda state: history.forget_resource(state, "db"))
+    day.transitions.reschedule("test")
+    day.rest()
+    assert [text.split()[2] for _, text in day.told if "runs there already" in text] == ["db"]
