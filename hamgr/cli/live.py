@@ -54,7 +54,8 @@ class Live:
     def foresee(self, cluster_file: ClusterFile | None = None, overrides: Overrides | None = None) -> Foresight:
         """What would happen with another cluster file or other orders; without either, what happens now."""
         configuration = (cluster_file or self.cluster_file).to_live_cib()
-        return foresee(self.state.supposing(configuration, self.dc, self.now, overrides), self.now)
+        supposed = self.state.supposing(configuration, self.dc, self.now, overrides)
+        return foresee(supposed, self.now, self.cluster_file.agents)
 
     def obstacle(self, resource: str, node: str, overrides: Overrides) -> str:
         """Why a resource would not be on a node with these orders; empty: it would be."""

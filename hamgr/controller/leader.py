@@ -383,8 +383,9 @@ class Leader:
         """Begin all that the transition allows now; what is done by a change of the records may allow more."""
         effects, others = [], self._transitions.left_operations
         self._warming.advance(run)
+        held = run.held
         while batch := run.admitted(
-            [run.actions[i] for i in run.graph.ready() if i not in run.held and not self._is_held(run.actions[i])],
+            [run.actions[i] for i in run.graph.ready() if i not in held and not self._is_held(run.actions[i])],
             others,
         ):
             for action in batch:

@@ -48,7 +48,9 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         blocked = " (BLOCKED: it cannot be done now)" if one.get("blocked") else ""
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
         away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
-        if away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
+        if away and name in seen.in_turn:
+            away += ", and for as long as what it waits for, and up to 10 s more: no standby can wait for its turn"
+        elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
             away += ", once a standby is warm there (up to 10 s; where none can be parked it is away for those, too)"
         yield f"  {name} {verb}{away}{blocked}"
 

@@ -233,7 +233,7 @@ class Parking:
         self._successors: dict[_Question, tuple[Cib, _Answer]] = {}
         self._asked_at = -inf  # since when these answers were gathered
         self._replaced: dict[str, tuple[float, str]] = {}  # resource: when a standby last went, for which template
-        self._cleared = (0, False)  # the last transition whose way was cleared, and whether it was warming standbys
+        self._cleared = 0  # the number of the last transition whose way was cleared
         self._warmed = (0, -inf)  # the last one for whose moves pods were parked, and when
 
     def standby_of(self, resource: str) -> str:
@@ -252,20 +252,20 @@ class Parking:
                 return node
         return ""
 
-    def serves(self, resource: str) -> bool:
-        """Whether a pod of it is ready."""
-        return self._cache is not None and any(map(_serves, self._pods(resource, self._cache)))
+    def _is_serving(self, resource: str, cache: Cache) -> bool:
+        """Whether a pod of it that a start has made, or taken over, is ready."""
+        return any(_serves(pod) and not _has_started_by_itself(pod) for pod in self._pods(resource, cache))
 
     def could_warm(self, resource: str, node: str) -> bool:
         """Whether a resource serves, has no warm standby on that node, and could get one there."""
         cache, primitive = self._cache, self._cluster.configured.primitives.get(resource)
-        if cache is None or primitive is None or not self._parkable(primitive) or not self.serves(resource):
+        if cache is None or primitive is None or not self._parkable(primitive) or not self._is_serving(resource, cache):
             return False
         pods, run = self._pods(resource, cache), self._transitions.run
         is_refused = run is not None and run.number == self._warmed[0] and self._tries[resource] >= _TRIES
         if is_refused or node in self._warm(pods, cache) or node in self._room.full_for(resource):
             return False
-        return self._could_mount(node, pods, cache) and all(self._is_safe(pod, cache) for pod in pods)
+        return self._may_warm(node) and all(self._is_safe(pod, cache) for pod in pods)
 
     def _warm(self, pods: Iterable[Obj], cache: Cache) -> list[str]:
         """The nodes on which a warm parked pod waits."""
@@ -322,29 +322,30 @@ class Parking:
         goes by what was decided when it began; who was to take over then may have been banned since.
         """
         run = self._transitions.run
-        if run is None or self._cache is None or (run.number, bool(run.held)) == self._cleared:
+        if run is None or run.number == self._cleared or self._cache is None:
             return
-        self._cleared = run.number, bool(run.held)
-        serving_on = {run.actions[stop].resource for stop in run.held}
-        moved, active = run.resources_to_move() - serving_on, self._active()
+        self._cleared = run.number
+        moved, active = run.resources_to_move(), self._active()
         for pod in (pod for pod in self.parked() if name_of(pod) not in run.planned):
             resource = instance_of(pod)
             # After a cleanup nothing is on record of what serves, until its probe has answered.
-            if resource in moved or not (resource in active or self.serves(resource)):
+            if resource in moved or not (resource in active or self._is_serving(resource, self._cache)):
                 self._send_away(pod)
 
     def warm_up(self) -> None:
         """Have pods parked where the moves go that wait for them (`warming`). Again and again: an earlier pod may
-        still have the name."""
-        run, now = self._transitions.run, self._clock()
-        if run is None or run.ended or not run.warming or (run.number, now - _SOON_S) < self._warmed:
+        still have the name, or the node is just back."""
+        run, cache, now = self._transitions.run, self._cache, self._clock()
+        if run is None or cache is None or run.ended or not run.warming or (run.number, now - _SOON_S) < self._warmed:
             return
-        for start in run.warming if run.number != self._warmed[0] else ():
+        starts = [run.actions[each] for each in run.warming]
+        for start in starts if run.number != self._warmed[0] else ():
             del self._tries[start.resource]
         self._warmed = run.number, now
-        there = {(instance_of(pod), node_of(pod)) for pod in self.parked() if not has_ended(pod)}
-        for start in (each for each in run.warming if (each.resource, each.node) not in there):
-            if start.agent is not None and self.could_warm(start.resource, start.node):
+        for start in (each for each in starts if self.could_warm(each.resource, each.node)):
+            pods = self._pods(start.resource, cache)
+            is_there = any(node_of(pod) == start.node and not has_ended(pod) for pod in pods)
+            if start.agent is not None and not is_there and self._could_mount(start.node, pods, cache):
                 self._room.take(start.node, start.resource)
                 self._order("park", start.node, start.resource, start.agent, start.params)
 

@@ -30,11 +30,8 @@ class Standbys(Protocol):
     def running_standby_of(self, resource: str) -> str:
         """One that has the disk already."""
 
-    def serves(self, resource: str) -> bool:
-        """Whether the pod that they stand by for is ready."""
-
     def could_warm(self, resource: str, node: str) -> bool:
-        """Whether none is warm on that node, and one could be."""
+        """Whether it serves, none is warm on that node, and one could be."""
 
 
 class StandbyPreference:

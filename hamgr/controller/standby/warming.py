@@ -1,7 +1,8 @@
 """A planned move waits until a standby is warm where it goes, and serves meanwhile.
 
 A kubelet mounts nothing for a new pod before its next report, ten seconds later at most. The move takes as long either
-way; this way no client waits for it. `Parking` makes the pods.
+way; this way no client waits for it. `Parking` makes the pods. The former standby goes at once: of two, Kubernetes
+might give the disk to either.
 """
 
 from __future__ import annotations
@@ -16,13 +17,13 @@ from hamgr.controller.transition.standbys import planned_moves, stops_to_hold
 from hamgr.kube.objects import pod_name
 from hamgr.scheduler.transition import GraphAction
 
-_PATIENCE_S = 15.0  # one report of the kubelet, and some seconds for the pod
+_PATIENCE_S = 25.0  # the kubelet of a node that is just back tidies up first
 
 
 class Warming:
-    """Sets `TransitionRun.warming` and `held`. Used by the control thread alone."""
+    """Sets `TransitionRun.warming`. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, standbys: Standbys, end_parking: Callable[[], None]) -> None:
+    def __init__(self, parts: Parts, standbys: Standbys, end_parking: Callable[[str], None]) -> None:
         """end_parking: as `InFlight.end_parking`."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -38,22 +39,19 @@ class Warming:
         moves = planned_moves(run.transition, configured, self._is_sound)
         self._until = {_way(each): self._until.get(_way(each), now + _PATIENCE_S) for each in moves}
         cold = [each for each in moves if pod_name(*_way(each)) in run.may_stay and self._is_awaited(each)]
-        if cold and (held := stops_to_hold(run.transition, cold, configured, self._is_sound)):
-            run.warming, run.held = tuple(cold), held
-            more = f" (and those of {len(cold) - 1} more)" if len(cold) > 1 else ""
-            resource, node = _way(cold[0])
+        run.warming = stops_to_hold(run.transition, cold, configured, self._is_sound) if cold else {}
+        if run.warming:
+            more = f" (and those of {len(run.warming) - 1} more)" if len(run.warming) > 1 else ""
+            resource, node = _way(run.actions[min(run.warming)])
             text = f"{resource} serves on until its standby on {node}{more} is warm, for {_PATIENCE_S:g} s at most"
             self._recorder.emit("warming", text, resource=resource, node=node)
 
     def advance(self, run: TransitionRun) -> None:
-        """Let the moves begin once all standbys are warm that will be, or one of these resources serves no more."""
-        if not run.held:
-            return
-        if not any(map(self._is_awaited, run.warming)) or not all(
-            self._standbys.serves(a.resource) for a in run.warming
-        ):
-            self._end_parking()
-            run.warming, run.held = (), frozenset()
+        """Let each move begin whose standby is warm or will not be, or whose resource serves no more."""
+        for start in [run.actions[each] for each in run.warming]:
+            if not self._is_awaited(start):
+                self._end_parking(start.resource)
+                del run.warming[start.id]
 
     def forget(self) -> None:
         """Nothing is to be done: the same move, ordered later on, has its own time."""

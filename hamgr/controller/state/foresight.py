@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any
@@ -12,10 +12,14 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
+from hamgr.clusterfile.agents import Agents
 from hamgr.controller.state.overrides import Override, Overrides
 from hamgr.controller.transition.decisions import facts
+from hamgr.controller.transition.disk_order import MAKE_PODS
+from hamgr.controller.transition.standbys import may_stay
 from hamgr.controller.transition.staying import scored
-from hamgr.controller.tree import tree
+from hamgr.controller.tree import Configured, tree, whole_of
+from hamgr.kube.objects import pod_name
 from hamgr.scheduler import schedule
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output import sentences
@@ -34,6 +38,7 @@ class Foresight:
     places: Mapping[str, Mapping[str, str]]
     interrupted: tuple[str, ...]
     told: tuple[Mapping[str, Any], ...] = field(default=())  # the changes as `facts` has them, by whole
+    in_turn: frozenset[str] = frozenset()  # the wholes of which a pod waits for another application, without standby
 
     @property
     def stopped(self) -> tuple[str, ...]:
@@ -46,14 +51,22 @@ class Foresight:
         return tuple(line.node for line in self.changes if line.task)
 
 
-def foresee(cib: Cib, now: int) -> Foresight:
-    """What the cluster would do about this configuration and state. now: seconds since the epoch."""
+def foresee(cib: Cib, now: int, agents: Agents | None = None) -> Foresight:
+    """What the cluster would do about this configuration and state. now: seconds since the epoch. agents: for who
+    wants `Foresight.in_turn`."""
     transition = schedule(cib, now)
     told = [facts(line, cib) for line in transition.summary]
     interrupted = dict.fromkeys(str(one["whole"]) for one in told if "whole" in one and interrupts(one))
-    return Foresight(
-        transition.summary, places(_in_the_end(cib, transition, now), now), tuple(interrupted), tuple(told)
-    )
+    in_turn = frozenset(() if agents is None else _in_turn(cib, transition, agents))
+    there = places(_in_the_end(cib, transition, now), now)
+    return Foresight(transition.summary, there, tuple(interrupted), tuple(told), in_turn)
+
+
+def _in_turn(cib: Cib, transition: Transition, agents: Agents) -> Iterator[str]:
+    early = may_stay(transition, Configured.of(cib), agents)
+    for start in (each for each in transition.actions if each.task == "start" and each.params.keys() & MAKE_PODS):
+        if pod_name(start.resource, start.node) not in early and (whole := whole_of(cib, start.resource)) is not None:
+            yield whole.id
 
 
 def _in_the_end(cib: Cib, transition: Transition, now: int) -> Cib:

@@ -32,8 +32,11 @@ class InFlight:
             run.give_up(stop.node, (stop.name,))
         return bool(runs)
 
-    def end_parking(self) -> None:
-        """Before anything is released: no parked pod appears any more after it was looked for them."""
+    def end_parking(self, resource: str = "") -> None:
+        """Before anything is released: no parked pod appears any more after it was looked for them.
+
+        resource: of this one; empty: of any.
+        """
         for op in self._executor.busy():
-            if op.key == PARK and op.task == "park":
+            if op.key == PARK and op.task == "park" and resource in ("", op.name):
                 self._executor.abandon(op.node, (op.name,))

@@ -130,7 +130,12 @@ def following(edges: Iterable[tuple[int, int]]) -> dict[int, list[int]]:
 
 def with_what_waits(edges: Iterable[tuple[int, int]], first: Iterable[int]) -> set[int]:
     """Some actions and all that come after them."""
-    after, found = following(edges), set(first)
+    return reached(following(edges), first)
+
+
+def reached(after: Mapping[int, Collection[int]], first: Iterable[int]) -> set[int]:
+    """The same, for who asks often. after: as `following` has it."""
+    found = set(first)
     left = list(found)
     while left:
         new = [then for then in after[left.pop()] if then not in found]

@@ -24,8 +24,8 @@ class TransitionRun:
     """The transition that is being carried out. `began` is monotonic seconds, `leader_id` whose it is.
 
     may_stay: the parked pods that may have the disks which it releases, by their names. planned: the same by the
-    scheduler's whole answer, with what was put off for now. held: the stops that wait until a standby is warm for each
-    of the starts `warming`.
+    scheduler's whole answer, with what was put off for now. warming: the starts for which a standby is not warm yet,
+    each with the stops that wait for that, by their ids.
     """
 
     number: int
@@ -37,8 +37,7 @@ class TransitionRun:
     limits: Limits
     may_stay: tuple[str, ...] = ()
     planned: tuple[str, ...] = ()
-    warming: tuple[GraphAction, ...] = ()
-    held: frozenset[int] = frozenset()
+    warming: dict[int, frozenset[int]] = field(default_factory=dict)
     actions: dict[int, GraphAction] = field(default_factory=dict)
     keys: dict[str, int] = field(default_factory=dict)  # transition key: action
 
@@ -59,6 +58,11 @@ class TransitionRun:
             run.actions[action.id] = action
             run.keys[run.key_of(action)] = action.id
         return run
+
+    @property
+    def held(self) -> frozenset[int]:
+        """The stops that wait for a standby."""
+        return frozenset[int]().union(*self.warming.values())
 
     @property
     def ended(self) -> bool:

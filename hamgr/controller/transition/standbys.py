@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.controller.transition.disk_order import holds_disk
-from hamgr.controller.transition.graph import with_what_waits
+from hamgr.controller.transition.graph import following, reached, with_what_waits
 from hamgr.controller.transition.putting_off import ASIDES
 from hamgr.controller.transition.ties import in_line_with
 from hamgr.controller.tree import Configured
@@ -41,13 +41,13 @@ def _after_others_have_left(
     """The starts that wait for a stop on their node, but for those of their own clone and of what depends on them."""
     stops = {action.resource: action for action in transition.actions if action.task == "stop"}
     coming = [a for a in deeds if a.task == "start" and a.resource in stops and stops[a.resource].node != a.node]
-    nodes = {start.node for start in coming}
+    nodes, after = {start.node for start in coming}, following(transition.edges)
 
     def whole(action: GraphAction) -> str:
         return configured.clones.get(base_of(action.resource), action.resource)
 
     for stop in (action for action in deeds if action.task == "stop" and action.node in nodes):
-        behind = with_what_waits(transition.edges, [stop.id])
+        behind = reached(after, [stop.id])
         there = (start for start in coming if start.node == stop.node and start.id in behind)
         yield from (a.id for a in there if stops[a.resource].id not in behind and whole(a) != whole(stop))
 
@@ -67,15 +67,24 @@ def stops_to_hold(
     starts: Collection[GraphAction],
     configured: Configured,
     is_sound: Callable[[GraphAction], bool],
-) -> frozenset[int]:
-    """The stops that have to wait if what moves by these starts is to serve on. None, if anything would wait with them
-    that is down, has failed, or is to end."""
-    names = in_line_with(configured.cib, {start.resource for start in starts})
-    stops = frozenset(a.id for a in transition.actions if a.task == "stop" and base_of(a.resource) in names)
-    harmless = {action.id for pause in _pauses(transition, configured, is_sound) for action in pause}
-    waiting = with_what_waits(transition.edges, stops) - harmless
-    is_urgent = any(a.id in waiting and a.kind != "pseudo" and a.task not in ASIDES for a in transition.actions)
-    return frozenset() if is_urgent else stops
+) -> dict[int, frozenset[int]]:
+    """For each of these starts, by its id, the stops that have to wait if its resource is to serve on: its own, and
+    those of all that could not be started again meanwhile. One is left out if anything would wait with them that is
+    down, has failed, or is to end."""
+    pauses = _pauses(transition, configured, is_sound)
+    harmless = {action.id for pause in pauses for action in pause}
+    urgent = {a.id for a in transition.actions if a.kind != "pseudo" and a.task not in ASIDES} - harmless
+    stops = {action.id: base_of(action.resource) for action in transition.actions if action.task == "stop"}
+    after = following([*transition.edges, *((start.id, stop.id) for stop, start in pauses)])
+    found = {}
+    for start in starts:
+        names, waiting = {start.resource}, set[int]()
+        while new := {stop for stop, name in stops.items() if name in names} - waiting:
+            waiting |= reached(after, new)
+            names = in_line_with(configured.cib, {stops[each] for each in waiting if each in stops})
+        if waiting.isdisjoint(urgent):
+            found[start.id] = frozenset(waiting & stops.keys())
+    return found
 
 
 def _pauses(

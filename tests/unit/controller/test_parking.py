@@ -14,10 +14,12 @@ from fixtures.desk import Desk
 from fixtures.leader_world import World, at_once, cluster_file, published_by, reporter_of
 
 from hamgr.cib import history
+from hamgr.cli.render.foresight import what_happens
 from hamgr.controller.fencing.targets import PodTarget
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.standby.parking import Parking, to_stay
+from hamgr.controller.state.foresight import foresee
 from hamgr.controller.state.in_flight import PARK
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
@@ -1073,12 +1075,12 @@ def test_no_standby_gets_its_disk_whose_start_has_to_wait_for_another_applicatio
 
 
 class ColdMove:
-    """`g` is to go from n1 to n3, and its standby is on n2."""
+    """`g` is to go from n1 to n3, where it has no standby."""
 
     def __init__(self, text: str = both("n2"), before: Callable[[World, Pods], object] = lambda *_: None) -> None:
-        self.world, self.pods = at_rest(text=text), Pods(n1=False, n2=True)
+        self.world, self.pods = at_rest(text=text), Pods(n1=False)
         self.parking = parking_of(self.world, self.pods)
-        self.world.serves, self.world.could_warm = self.parking.serves, self.parking.could_warm
+        self.world.could_warm = self.parking.could_warm
         before(self.world, self.pods)
         state = self.world.cluster_state
         state.set_overrides(state.overrides.ban("g", "n1", "", None).ban("g", "n2", "", None))
@@ -1098,14 +1100,14 @@ class ColdMove:
         self.pods.nodes |= {"n3": True} if rc is Ocf.OK else {}
 
 
-BEGUN = {"stop svc@n1", "unpark db@n2"}
+BEGUN = {"stop svc@n1"}
 
 
 def warm_on_n3(_world: World, pods: Pods) -> None:
     pods.nodes["n3"], pods.in_use["n3"] = True, [Volume("pv-data", pods.driver, "disk-data").unique_name]
 
 
-def test_a_planned_move_serves_on_and_keeps_its_standby_until_one_is_warm_where_it_goes() -> None:
+def test_a_planned_move_serves_on_until_a_standby_is_warm_where_it_goes() -> None:
     move = ColdMove()
     move.park()
     assert move.round(after_s=9) == set()
@@ -1118,11 +1120,49 @@ def test_so_does_what_is_restarted_for_it() -> None:
     assert ColdMove(both("n2", "order: {first: g, then: app}")).round() == {"park db@n3"}
 
 
+def test_the_former_standby_goes_at_once_lest_it_wins_the_disk() -> None:
+    assert ColdMove(before=lambda _, pods: pods.nodes.update(n2=True)).round() == {"park db@n3", "unpark db@n2"}
+
+
+def app_leaves(world: World, _pods: Pods) -> None:
+    world.cluster_state.set_overrides(world.cluster_state.overrides.ban("app", "n2", "", None))
+
+
+@pytest.mark.parametrize("more", ["kind: Optional", "symmetrical: false"])
+def test_nothing_is_stopped_meanwhile_whose_start_would_wait_for_it(more: str) -> None:
+    assert ColdMove(both("n2", f"order: {{first: g, then: app, {more}}}"), app_leaves).round() == {"park db@n3"}
+
+
+def test_each_move_begins_by_its_own_standby() -> None:
+    move, cold = ColdMove(before=app_leaves), {"db", "app"}
+    move.world.could_warm = lambda resource, _node: resource in cold
+    assert move.round() == {"park db@n3"}
+    cold.remove("app")
+    assert move.round() == {"park db@n3", "stop app@n2"}
+
+
+def test_a_move_to_a_node_that_is_just_back_waits_until_a_pod_may_be_parked_there() -> None:
+    move = ColdMove()
+    disk = Volume("pv-data", move.pods.driver, "disk-data")
+    for left, begun in (((f"{disk.driver}/{disk.global_mount_id}",), set()), ((), {"park db@n3"})):
+        told = Entry(HostView(leftovers=left).to_json(), 1, 1, 0)
+        move.world.parts.observations.note([Change("hosts/n3", told)])
+        assert move.round(after_s=1) == begun
+
+
+def test_a_forecast_tells_what_loses_its_standby_to_an_order() -> None:
+    world = at_rest(text=both("n1", "order: {first: g, then: app}"))
+    emptied = world.cluster.cib(overrides=world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
+    seen = foresee(emptied, int(world.time), world.cluster.agents)
+    lines = what_happens(seen, {"g": 2000, "app": 2000}, {}).splitlines()
+    assert [line.split()[0] for line in lines if "no standby can wait" in line] == ["app"]
+
+
 def test_it_waits_no_longer_for_being_decided_anew_and_no_pod_is_parked_after_that() -> None:
     move = ColdMove()
     assert move.round() == {"park db@n3"}
     move.world.transitions.reschedule("something else")
-    assert move.round(after_s=10) == {"park db@n3"}
+    assert move.round(after_s=20) == {"park db@n3"}
     assert move.round(after_s=6) == BEGUN
 
 
@@ -1172,4 +1212,4 @@ def test_a_move_that_would_gain_nothing_begins_at_once(before: Callable[[World, 
 
 def test_and_one_for_which_the_recovery_of_another_would_wait() -> None:
     move = ColdMove(both("n2", "order: {first: g, then: app}"), lambda world, _: fail(world, "app"))
-    assert move.round() == {"stop app@n2", "unpark db@n2"}
+    assert move.round() == {"stop app@n2"}
