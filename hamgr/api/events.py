@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+CONFIGURED = "the configuration has changed"  # why there is a transition
+
 
 @dataclass(frozen=True, slots=True)
 class Event:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from hamgr.api.events import Event
+from hamgr.api.events import CONFIGURED, Event
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import FenceStatus
 
@@ -123,7 +123,7 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
         struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
-        ordered = event.code == "order" and not busy and stories and _has_ended(stories[-1])
+        ordered = _is_order(event) and not busy and stories and _has_ended(stories[-1])
         if another or struck or ordered or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
@@ -159,6 +159,11 @@ def _still_down(story: _Story) -> set[str]:
 
 def _is_ailing(event: Event) -> bool:
     return event.code == "ailing" and "whole" in event.data and _is_the_only_one(event.data)
+
+
+def _is_order(event: Event) -> bool:
+    """A cluster file that is applied is one, too."""
+    return event.code == "order" or (event.code == "transition" and CONFIGURED in event.text)
 
 
 def _is_fault(event: Event) -> bool:
@@ -320,7 +325,7 @@ def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | No
 
 def _was_struck(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> bool:
     """Whether it, its node or what it needs has failed: what is only stopped then has found no other place."""
-    if story.is_unasked and not any(story.of("order")):
+    if story.is_unasked and not any(_is_order(noted.event) for noted in story.noted):
         return True
     has_failed = any(noted.event.resource in parts for noted in story.failures if noted.task not in _STOPS)
     return has_failed or any(decision.get("source") in story.lost for decision in interrupted)

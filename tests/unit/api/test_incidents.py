@@ -478,3 +478,11 @@ def test_what_has_served_in_between_has_two_outages_though_others_are_still_wait
         log.start(at_s, name, agent, "n2")
     (one,) = incidents(log.events, [fence(11.02, "pending")])
     assert [outage.took_s for outage in one.outages] == [13.25, 3.0]
+
+
+def test_what_is_taken_out_of_the_file_right_after_its_failover_is_not_down_for_that():
+    log = a_crash()
+    log.decide(20, "the configuration has changed", "stop", "n3")
+    log.start(21, "mariadb", "mariadb", "n3", task="stop")
+    log.ended(22)
+    assert [(one.ordered, one.over) for one in incidents(log.events, [fence(11.02)])] == [(False, True), (True, True)]
