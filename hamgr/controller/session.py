@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 import structlog
 
+from hamgr.api.events import CONFIGURED
 from hamgr.api.status import Finding
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
@@ -275,6 +276,7 @@ class LeaderSession:
         courtesies = (
             self._parking.clear_the_way,
             self._parking.warm_up,
+            self._parking.keep_together,
             self._parking.advance,
             self._pull_images,
             self._disk_care.advance,
@@ -354,7 +356,7 @@ class LeaderSession:
                 self._parts.executor.poke_node(change.key.removeprefix(HOSTS))
         if any(change.key == CONFIG for change in changes):
             self._configure(self._deps.store.read(CONFIG))
-            self._parts.transitions.reschedule("the configuration has changed")
+            self._parts.transitions.reschedule(CONFIGURED)
             self._disk_care.note_configuration()
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):
             self._requests.note()

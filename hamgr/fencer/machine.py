@@ -280,7 +280,7 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
         return Prove(new_proofs)  # also of the last one: it is attached elsewhere while it is being released here
     if not there:
         return _advance(record, () if record.proofs else _detach_proofs(record))
-    if held := tuple(each for each in _free(record, gone, there) if each.volume.unique_name in seen.node.in_use):
+    if held := tuple(each for each in free_of(record, gone, there) if each.volume.unique_name in seen.node.in_use):
         return Act(Effect.MARK_IN_USE, volumes=held)
     refused = tuple(volume for volume in there if attached[volume.pv].to_retry)
     if refused and _has_time(record, seen):
@@ -290,7 +290,7 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
     return Wait(reason("waiting-detach", pv=there[0].pv, node=record.target.node, why=why))
 
 
-def _free(record: FenceRecord, gone: Iterable[VolumeRef], there: Iterable[VolumeRef]) -> list[VolumeRef]:
+def free_of(record: FenceRecord, gone: Iterable[VolumeRef], there: Iterable[VolumeRef]) -> list[VolumeRef]:
     """Of the volumes that are gone, those that wait for none that is still there (`Target.together`)."""
     users = {user for volume in there for user in volume.users}
     waiting = {pod for pods in record.target.together if not users.isdisjoint(pods) for pod in pods}

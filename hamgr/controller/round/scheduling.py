@@ -163,7 +163,7 @@ class Scheduling:
         self._start_rules.end_unwanted_waits()
         self._standby_preference.draw_the_failed()
         transition, limits = self._answer()
-        if self._standby_preference.prefer_standbys(transition):
+        while self._standby_preference.prefer_standbys(transition):  # one that is drawn may push another one off
             transition, limits = self._answer()
         if self._history_repair.keep(transition.actions):
             transition, limits = self._answer()

@@ -42,6 +42,8 @@ from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import UnknownAgent
+from hamgr.fencer.machine import free_of
+from hamgr.fencer.records import FenceRecord
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import back_at, lacking_drivers
@@ -86,6 +88,7 @@ _TRIES = 4  # so soon after each other: right after a move the attach-detach con
 _TIDY_S = 25.0  # kubelets that had come back 20 s ago had tidied up
 _UNSURE_S = 600.0  # after its return, for so long a kubelet may turn out not to have
 _REPLACE_S = 60.0  # between two pods that take the place of a useless one: a full node refuses each
+_LAGS_S = 10.0  # by which one detach is behind another when the standby saves no more than that
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
@@ -191,6 +194,14 @@ def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
 def _is_refused_its_disk(pod: Mapping[str, Any], cache: Cache) -> bool:
     names = (disk.attachment_name(node_of(pod)) for disk in _disks(pod, cache) if disk is not None)
     return any(attachment_of(va).is_refused for name in names if (va := cache.get(VOLUME_ATTACHMENT, name)))
+
+
+def _held_back(record: FenceRecord, since: float) -> Iterator[tuple[str, str]]:
+    """Namespace and claim of each disk that was proved gone by then, in seconds since the epoch, and is not free."""
+    proved = {proof.subject: proof.at for proof in record.released}
+    old = [volume for volume in record.volumes if proved.get(volume.pv, inf) <= since]
+    free = free_of(record, old, (volume for volume in record.volumes if volume.pv not in proved))
+    return ((volume.namespace, volume.claim) for volume in old if volume not in free)
 
 
 class Parking:
@@ -348,6 +359,15 @@ class Parking:
             if start.agent is not None and not is_there and self._could_mount(start.node, pods, cache):
                 self._room.take(start.node, start.resource)
                 self._order("park", start.node, start.resource, start.agent, start.params)
+
+    def keep_together(self) -> None:
+        """Send away the standbys whose disks a fence has long held back for another one (`Target.together`). The
+        attach-detach controller or a kubelet that comes back would release those, and they would start alone."""
+        long_ago = self._cluster.time().timestamp() - _LAGS_S
+        held = {claim for record in self._fences.running for claim in _held_back(record, long_ago)}
+        for pod in self.parked() if held else ():
+            if any((namespace_of(pod), claim) in held for claim in claims_of(pod)):
+                self._send_away(pod)
 
     def parked(self) -> list[Obj]:
         """The parked pods that stay."""

@@ -9,6 +9,7 @@ from typing import Protocol
 import structlog
 
 from hamgr.cib import history
+from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.apart import Answers, NotYet
 from hamgr.controller.placement import preference_rule
@@ -114,6 +115,9 @@ class StandbyPreference:
         back since then, with nothing on it yet, may be the better one before anything could get warm there."""
         fenced = {action.node for action in transition.actions if action.task == "stonith"}
         starts = [(action.resource, action.node) for action in transition.actions if action.task == "start"]
+        if fenced and self._drawn and any(self._standby_of(name) not in ("", node) for name, node in starts):
+            # Those that were drawn have pushed others off: all are now, or that would go on one by one.
+            starts = [(name, "" if number_of(name) is None else node) for name, node in starts]
         drawn = self._draw(starts, self._staying_apart, fenced) if fenced else {}
         self._drawn |= drawn
         return bool(drawn)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from dataclasses import replace
 from datetime import timedelta
+from itertools import product
 from types import SimpleNamespace
 from typing import Any
 
@@ -24,6 +25,7 @@ from hamgr.controller.state.in_flight import PARK
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
+from hamgr.fencer.records import Proof, VolumeRef
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
@@ -1213,3 +1215,32 @@ def test_a_move_that_would_gain_nothing_begins_at_once(before: Callable[[World, 
 def test_and_one_for_which_the_recovery_of_another_would_wait() -> None:
     move = ColdMove(both("n2", "order: {first: g, then: app}"), lambda world, _: fail(world, "app"))
     assert move.round() == {"stop app@n2"}
+
+
+@pytest.mark.parametrize(("constraint", "gone"), [("", []), ("colocation: {resource: g, with: app}", ["n2"])])
+def test_a_standby_goes_whose_disk_is_held_back_for_one_that_hangs(constraint: str, gone: list[str]) -> None:
+    world = at_rest("n3", text=both("n1", constraint))
+    world.lose("n1")
+    world.until(lambda: bool(world.fencer.running))
+    (record,) = world.fencer.running.values()
+    used = (("data", "default/db-n1"), ("files", "default/app-n1"))
+    volumes = tuple(VolumeRef(claim, "d", claim, "default", claim, users=(pod,)) for claim, pod in used)
+    proof = Proof("detached", "data", "gone", at=world.cluster.time().timestamp())
+    world.leader.fence_changed(replace(record, volumes=volumes, released=(proof,)))
+    parking = parking_of(world, Pods(n2=True))
+    for after_s, expected in ((9, []), (2, gone)):
+        world.time += after_s
+        parking.keep_together()
+        assert [op.node for op in world.ops("unpark")] == expected
+
+
+@pytest.mark.parametrize("standbys", list(product(("n2", "n3"), repeat=3)), ids="-".join)
+def test_none_is_pushed_off_its_standby_by_another_that_is_drawn_to_its_own(standbys: tuple[str, ...]) -> None:
+    names = dict(zip(("db", "db2", "db3"), standbys, strict=True))
+    resources = ", ".join(f"{{id: {name}, agent: pod, params: {{image: i}}}}" for name in names)
+    locations = ", ".join(f"{{location: {{resource: {name}, node: n1, score: 50}}}}" for name in names)
+    world = at_rest(text=f"cluster: test\nnodes: [n1, n2, n3]\nresources: [{resources}]\nconstraints: [{locations}]\n")
+    world.standby_of = lambda name: names.get(name, "")
+    world.lose("n1")
+    world.settle()
+    assert tuple(node for name in names for node in world.where(name)) == standbys
