@@ -165,6 +165,8 @@ class Scheduling:
         transition, limits = self._answer()
         while self._standby_preference.prefer_standbys(transition):  # one that is drawn may push another one off
             transition, limits = self._answer()
+        if self._standby_preference.probe_running_standbys(transition):
+            transition, limits = self._answer()
         if self._history_repair.keep(transition.actions):
             transition, limits = self._answer()
         cib, companions = self._timing.question(), self._cluster.companions

@@ -12,6 +12,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib, NodeState
 from hamgr.controller.apart import Answers, NotYet
+from hamgr.controller.nodes.membership import UP
 from hamgr.controller.placement import preference_rule
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.state.cluster_state import ClusterState
@@ -46,6 +47,7 @@ class StandbyPreference:
         self._failed: list[tuple[str, str]] = []  # resource and node
         self._blameless: set[tuple[str, str]] = set()  # those of them whose disk or kubelet is at fault
         self._drawn: dict[str, str] = {}  # resource: standby's node, for the decision that is being made
+        self._probed: dict[str, str] = {}  # resource: where its running standby was looked for since it last started
 
     def note_failure(self, resource: str, node: str, *, not_its_own: bool) -> None:
         """An instance has failed; see `draw_the_failed`. not_its_own: as in `ActionResult`."""
@@ -72,11 +74,28 @@ class StandbyPreference:
     def _follow_disk(self, resource: str) -> bool:
         """Draw a resource's group to the standby that runs already, whatever it prefers. False: there is none."""
         for member in self._cluster.configured.companions(resource):
-            if node := self._standbys.running_standby_of(member):
+            if node := self._running_unprobed(member):
                 self._cluster_state.update(node, partial(preference_rule.mark, resource=member))
                 self._drawn[member] = node
                 return True
         return False
+
+    def probe_running_standbys(self, transition: Transition) -> bool:
+        """Have a group probed where its standby runs already, if it is to start elsewhere: that start would fail, and
+        bar a healthy node. What is on record stays, or is stopped first. Whether that changes the transition."""
+        starts = (action for action in transition.actions if action.task == "start")
+        found = {a.resource: node for a in starts if (node := self._running_unprobed(a.resource)) not in ("", a.node)}
+        for resource, node in found.items():
+            state = preference_rule.unmark(self._cluster_state.state(node), resource)
+            down = [each for name in self._cluster.companions(resource) for each in history.not_running(state, name)]
+            self._cluster_state.set_state(reduce(history.forget_resource, down, state))
+        self._probed |= found
+        return bool(found)
+
+    def _running_unprobed(self, resource: str) -> str:
+        """Each is probed once: a watch that is late must not hold up the start."""
+        node = self._standbys.running_standby_of(resource)
+        return node if node != self._probed.get(resource) and self._cluster_state.membership(node) in UP else ""
 
     def take_back(self) -> None:
         """The decision is put off: by then a lost node may be back, and what serves there must not be drawn away."""
@@ -97,7 +116,7 @@ class StandbyPreference:
             self._draw([(self._with_standby(resource), node)], staying)
 
     def _standby_of(self, resource: str) -> str:
-        return self._standbys.running_standby_of(resource) or self._standbys.standby_of(resource)
+        return self._running_unprobed(resource) or self._standbys.standby_of(resource)
 
     def _may_go(self, resource: str, node: str) -> bool:
         """Not one that has broken down by itself both here and at its standby: what is wrong with the application must
@@ -160,6 +179,7 @@ class StandbyPreference:
 
     def forget_standbys(self, resource: str = "") -> None:
         """The standby that drew a resource (or any has, without one) must not draw it a second time, later on."""
+        self._probed = {name: node for name, node in self._probed.items() if resource not in ("", name)}
         for node in self._cluster_state.memberships:
             if preference_rule.is_marked(self._cluster_state.state(node), resource):
                 self._cluster_state.update(node, partial(preference_rule.unmark, resource=resource))

@@ -197,6 +197,39 @@ def test_a_standby_that_runs_already_is_taken_over_whatever_is_preferred_or_fail
     assert world.where("disk") == ["n3"]
 
 
+@pytest.mark.parametrize("is_banned", [False, True])
+@pytest.mark.parametrize("down_by", ["failure", "order"])
+def test_no_disk_is_started_elsewhere_while_a_standby_runs_on_it(down_by: str, is_banned: bool) -> None:
+    """That start failed, and barred a healthy node."""
+    world = at_rest(PREFERS_N1 + "  - location: {resource: a, node: n3, score: -INFINITY}\n" * is_banned)
+    if down_by == "order":
+        world.order("target-role", resource="a", role="Stopped")
+        world.rest()
+        world.order("target-role", resource="a", role=None)
+    else:
+        world.fail("db", Ocf.NOT_RUNNING)
+        world.truth.discard(("disk", "n1"))
+    world.truth |= {("disk", "n3"), ("db", "n3")}
+
+    def off_record(name: str) -> str:
+        known = (entry.id for entry in world.cluster_state.state("n3").resources if history.is_active(entry))
+        return "n3" if name == "db" and ("db", "n3") in world.truth and name not in known else ""
+
+    world.running_standby_of = off_record
+    for _ in world.steps():
+        assert len(world.where("disk")) <= 1
+    assert world.where("db") == world.where("svc") != []
+    assert not is_banned or world.where("db") == ["n1"]
+
+
+def test_one_that_its_probe_does_not_find_holds_up_nothing() -> None:
+    world = at_rest(PREFERS_N1 + "  - location: {resource: a, node: n3, score: -INFINITY}\n")
+    world.running_standby_of = lambda name: "n3" if name == "db" else ""
+    world.fail("db", Ocf.NOT_RUNNING)
+    world.rest()
+    assert world.where("db") == ["n1"]
+
+
 def test_a_probe_is_told_where_the_resource_ran() -> None:
     world = at_rest(PREFERS_N1)
     world.order("cleanup", everything=True)
