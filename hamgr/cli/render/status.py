@@ -36,6 +36,7 @@ class Line:
 _TRANSIENT = ("Starting", "Stopping", "Promoting", "Demoting", "Migrating")
 _FENCES_SHOWN = 5
 _STEPS_SHOWN = 8
+_OF_A_KIND = 3
 
 
 def render_status(
@@ -91,7 +92,7 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     """crm_mon -s: a line for a monitoring system, with its exit code (0 fine, 1 warning, 2 critical)."""
     code = verdict(doc.found)
     if code:
-        return f"CLUSTER {VERDICTS[code]}: {'; '.join(finding.text for finding in doc.found)}", code
+        return f"CLUSTER {VERDICTS[code]}: {'; '.join(_in_short(doc.found))}", code
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
     standby = sum(node.online and node.standby for node in doc.nodes)
     spare = f"{standby} standby node{_plural(standby)}, " if standby else ""
@@ -100,6 +101,17 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     who = f"{online} node{_plural(online)} online" + (f" ({bare} without hamgrd)" if bare else "")
     warming = "".join(f"; {notice.text}" for notice in doc.notices if notice.code == STANDBY_WARMING)
     return f"CLUSTER OK: {who}, {spare}{instances} configured{warming}", 0
+
+
+def _in_short(findings: Iterable[Finding]) -> Iterator[str]:
+    """Of many of a kind the first ones, and a count: a host may have had fifty databases, and a pager cuts the line."""
+    kinds: dict[tuple[str, str], list[str]] = {}
+    for finding in findings:
+        kinds.setdefault((finding.severity, finding.code), []).append(finding.text)
+    for texts in kinds.values():
+        yield from texts[:_OF_A_KIND]
+        if len(texts) > _OF_A_KIND:
+            yield f"and {len(texts) - _OF_A_KIND} more like it (`hamgr status`)"
 
 
 def render_time(text: str, zone: tzinfo | None) -> str:

@@ -448,3 +448,10 @@ def test_a_notice_is_shown_and_changes_no_verdict() -> None:
     assert "Notices:\n  * PersistentVolume v has reclaim policy Delete" in render_status(doc)
     assert render_oneline(doc)[1] == 0
     assert StatusDoc.from_json(doc.to_json()) == doc
+
+
+def test_the_line_for_monitoring_counts_many_of_a_kind_and_hides_no_other():
+    down = (Finding("resource-down", f"db{n} is down", CRITICAL) for n in range(50))
+    doc = StatusDoc("c").with_findings([Finding("node-offline", "n1 is offline"), *down])
+    told = "db0 is down; db1 is down; db2 is down; and 47 more like it (`hamgr status`); n1 is offline"
+    assert render_oneline(doc) == (f"CLUSTER CRIT: {told}", 2)
