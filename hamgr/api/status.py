@@ -18,10 +18,12 @@ from hamgr.cib.records import dataclass, field, replace
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
     from typing import Any, TypeVar
 
     T = TypeVar("T")
+
+_NAMED = 8
 
 SCHEMA = 1
 OLD_S = 25.0
@@ -211,6 +213,11 @@ class Finding:
     severity: str = WARNING  # warning, critical
     resource: str = ""
     node: str = ""
+
+
+def some_of(names: Sequence[str]) -> str:
+    """Names for a sentence; of many the first ones, and a count."""
+    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
 
 
 def by_severity(findings: Iterable[Finding]) -> tuple[Finding, ...]:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus
-
-_NAMED = 8
+from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus, some_of
 
 
 def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus]) -> str:
@@ -29,9 +27,8 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
 
 
 def only_on(node: str, resources: Sequence[ResourceStatus]) -> str:
-    """What is on record on that node and no other, for people; of many the first ones, and a count."""
-    names = [name for resource in resources for name in _running_on(resource, node)]
-    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")
+    """What is on record on that node and no other, for people."""
+    return some_of([name for resource in resources for name in _running_on(resource, node)])
 
 
 def _is_proved(node: str, fences: Sequence[FenceStatus]) -> bool:

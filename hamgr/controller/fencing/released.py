@@ -107,9 +107,13 @@ def _joined(sets: Iterable[frozenset[str]]) -> list[frozenset[str]]:
     return joined
 
 
+def _outermost(cib: Cib) -> dict[str, str]:
+    return {part.id: top.id for top in cib.resources for part in tree(top)}
+
+
 def _colocated(cib: Cib) -> Iterator[frozenset[str]]:
     """The ids of the outermost resources that a colocation names together."""
-    tops = {part.id: top.id for top in cib.resources for part in tree(top)}
+    tops = _outermost(cib)
     for constraint in cib.constraints:
         if isinstance(constraint, Colocation):
             named = [constraint.rsc, constraint.with_rsc, *(m for each in constraint.sets for m in each.members)]
@@ -124,7 +128,7 @@ def waiting_for_it(transition: Transition, resources: Collection[str]) -> tuple[
 def stops_before(cib: Cib, transition: Transition, resources: Collection[str]) -> set[tuple[int, int]]:
     """The edges by which the stops of these resources wait for those of others that were lost with a node: what is
     ordered after them is stopped before them. The fence has kept to no order, and nothing is left to be done there."""
-    tops = {part.id: top.id for top in cib.resources for part in tree(top)}
+    tops = _outermost(cib)
     ends = {action.id: action for action in transition.actions if action.task in ("stop", "stopped")}
     whole = {number: tops.get(base_of(action.resource)) for number, action in ends.items()}
     running = {whole[number] for number, action in ends.items() if action.kind != "pseudo"}

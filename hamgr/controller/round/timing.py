@@ -45,6 +45,7 @@ class Timing:
         self._parts = parts
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
+        self._is_sound = parts.cluster_state.is_sound
         self._transitions = parts.transitions
         self._refusals = refusals
         self._stops_of_replicas: set[tuple[str, str]] = set()  # instance and node
@@ -170,9 +171,6 @@ class Timing:
             return True
         heirs = [name for name in promoted if base_of(name) == base_of(stop.resource)]
         return self._is_sound(stop) and all(map(self._is_in_step, (stop.resource, *heirs)))
-
-    def _is_sound(self, action: GraphAction) -> bool:
-        return not history.awaits_stop(self._cluster_state.state(action.node), action.entry)
 
     def _is_disk(self, action: GraphAction) -> bool:
         return action.agent is not None and holds_disk(self._cluster.agents, action.agent, action.params)

@@ -23,7 +23,7 @@ from typing import Any, TypeAlias
 
 import structlog
 
-from hamgr.api.status import Finding
+from hamgr.api.status import Finding, some_of
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, Cib, Location, Primitive
@@ -92,7 +92,6 @@ _LAGS_S = 10.0  # by which one detach is behind another when the standby saves n
 _LASTS_S = 5.0  # for which nothing has moved on of what is under way: it is not worth waiting for
 _SLICE_S = 0.1  # of a round, at most
 _TIMEOUT_MS = 20_000
-_NAMED = 5  # resources, in a finding
 
 _Question: TypeAlias = tuple[str, bool, frozenset[str]]  # the arguments of `Parking._without`
 _Answer: TypeAlias = Future[dict[str, GraphAction] | None]
@@ -318,9 +317,8 @@ class Parking:
         """For the status: the nodes that have no room for the standbys that belong there."""
         for node in sorted(set(self._crowded.values())):
             names = sorted(resource for resource, there in self._crowded.items() if there == node)
-            more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
             text = (
-                f"node {node} has no room for a standby of {', '.join(names[:_NAMED])}{more}: it is near its kubelet's "
+                f"node {node} has no room for a standby of {some_of(names)}: it is near its kubelet's "
                 "limit of pods, and no other node would take over. A failover takes up to 10 s longer; raise "
                 "`maxPods` there, or add a node"
             )

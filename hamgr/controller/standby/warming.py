@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from hamgr.cib import history
 from hamgr.controller.parts import Parts
 from hamgr.controller.standby.preference import Standbys
 from hamgr.controller.transition.run import TransitionRun
@@ -26,7 +25,7 @@ class Warming:
     def __init__(self, parts: Parts, standbys: Standbys, end_parking: Callable[[str], None]) -> None:
         """end_parking: as `InFlight.end_parking`."""
         self._cluster = parts.cluster
-        self._cluster_state = parts.cluster_state
+        self._is_sound = parts.cluster_state.is_sound
         self._recorder = parts.recorder
         self._clock = parts.clock
         self._standbys = standbys
@@ -59,9 +58,6 @@ class Warming:
 
     def _is_awaited(self, start: GraphAction) -> bool:
         return self._clock() < self._until[_way(start)] and self._standbys.could_warm(*_way(start))
-
-    def _is_sound(self, stop: GraphAction) -> bool:
-        return not history.awaits_stop(self._cluster_state.state(stop.node), stop.entry)
 
 
 def _way(start: GraphAction) -> tuple[str, str]:

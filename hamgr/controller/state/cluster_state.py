@@ -27,6 +27,7 @@ from hamgr.controller.placement.spread import spread, with_closed_nodes
 from hamgr.controller.state import homes
 from hamgr.controller.state.homes import HOMES, Homes
 from hamgr.controller.state.overrides import Overrides
+from hamgr.scheduler.transition import GraphAction
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER
@@ -185,6 +186,10 @@ class ClusterState:
     def state(self, node: str) -> NodeState:
         """A node's state; one that was never seen has an empty one."""
         return self._states.get(node) or NodeState(node)
+
+    def is_sound(self, action: GraphAction) -> bool:
+        """Whether the instance that an action is about has not failed on its node."""
+        return not history.awaits_stop(self.state(action.node), action.entry)
 
     def membership(self, node: str) -> MembershipState:
         return self._standing.get(node, MembershipState.UNSEEN)

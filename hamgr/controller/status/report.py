@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import structlog
 
 from hamgr import __version__
-from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict
+from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict, some_of
 from hamgr.cib import history
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.targets import claims
@@ -419,7 +419,7 @@ class Reporter:
             else:
                 nodes.setdefault(rule.why, []).append(rule.resource)
         for why, resources in nodes.items():
-            yield Finding("kept-off", f"{why}: {', '.join(resources)} will not be started there while another node can")
+            yield Finding("kept-off", f"{why}: {some_of(resources)} will not be started there while another node can")
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
         for node in self._cluster.nodes:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from hamgr.api.status import some_of
 from hamgr.cib import history
 from hamgr.cib.digest import restart_digest
 from hamgr.cib.history import Result
@@ -16,7 +17,6 @@ from hamgr.scheduler.transition import GraphAction, Transition
 
 _UNKNOWN = 193  # the exit code that Pacemaker writes for an operation under way
 _FOUND = (0, 7, 8)  # a probe that says so has not failed, whatever was expected
-_NAMED = 6
 
 
 @dataclass(slots=True)
@@ -87,10 +87,9 @@ class TransitionRun:
         """What is said of it when it has ended by itself, though nothing has failed and something is left."""
         left = (self.actions[i] for i in sorted(self.graph.waiting))
         names = list(dict.fromkeys(each.resource for each in left if each.kind == "rsc" and each.task != "notify"))
-        more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
         return (
-            f"transition {self.number} cannot go on: what is to be done to {', '.join(names[:_NAMED]) or 'the nodes'}"
-            f"{more} waits in a circle, or for what cannot happen: look at order constraints, and what is not managed"
+            f"transition {self.number} cannot go on: what is to be done to {some_of(names) or 'the nodes'} "
+            "waits in a circle, or for what cannot happen: look at order constraints, and what is not managed"
         )
 
     def admitted(self, ready: Sequence[GraphAction], others: Iterable[GraphAction]) -> list[GraphAction]:
