@@ -6,16 +6,19 @@ the resource has started again.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from datetime import datetime
 from functools import reduce
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
-from hamgr.cib.model import Cib, Expression, Location, NodeState, Rule
+from hamgr.cib.model import Cib, Colocation, Expression, Location, NodeState, Rule
+from hamgr.controller.transition.ties import bound_to, in_line_with
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
+from hamgr.scheduler.transition import Transition
+from hamgr.scheduler.unpack.status import read_options
 
 _PREFIX = "parked-"
 
@@ -48,14 +51,36 @@ def drawn(cib: Cib) -> Cib:
 
 def staying(cib: Cib, resources: Mapping[str, str], now: datetime) -> set[str]:
     """Which of the resources that their marks draw to a node each would be left there once they are up and the marks
-    gone."""
-    there = execute(cib, schedule(cib, now), now).cib
+    gone, and are not there at the cost of others."""
+    transition = schedule(cib, now)
+    costly = _costly(cib, resources, transition, now)
+    there = execute(cib, transition, now).cib
     without = tuple(reduce(unmark, resources, state) for state in there.node_states)
     ends = [a for a in schedule(replace(there, node_states=without), now).actions if a.task in ("stop", "migrate_to")]
     leaving = {action.resource for action in ends if resources.get(action.resource) == action.node}
     # Which instance of a set would go to the node that is left free depends on who is promoted by then.
     unsettled = {base_of(action.resource) for action in ends if number_of(action.resource) is not None}
-    return {name for name in resources if name not in leaving and base_of(name) not in unsettled}
+    return {name for name in resources if name not in leaving and base_of(name) not in unsettled | costly}
+
+
+def _costly(cib: Cib, resources: Collection[str], transition: Transition, now: datetime) -> set[str]:
+    """The configured ids of those whose marks may be why another resource stays down, or one is stopped that need not
+    go with them. transition: with the marks."""
+    share_room = read_options(cib, int(now.timestamp())).placement != "default"
+    if not share_room and not any(isinstance(one, Colocation) for one in cib.constraints):
+        return set()
+    plain = schedule(replace(cib, node_states=tuple(reduce(unmark, resources, one) for one in cib.node_states)), now)
+    (stops, starts), (plain_stops, plain_starts) = map(_stopped_and_started, (transition, plain))
+    names = set(map(base_of, resources))
+    down = ((stops - plain_stops) | (plain_starts - (plain_stops - stops))) - starts
+    harmed = set(map(base_of, down)) | (set(map(base_of, stops - plain_stops)) - in_line_with(cib, names))
+    return names if harmed and share_room else bound_to(cib, harmed)
+
+
+def _stopped_and_started(transition: Transition) -> list[set[str]]:
+    """Primitives, but for fence devices: where those are on record costs nobody anything."""
+    actions = [each for each in transition.actions if each.agent is not None and each.agent.standard != "stonith"]
+    return [{each.resource for each in actions if each.task == task} for task in ("stop", "start")]
 
 
 def _marks(state: NodeState, resource: str = "") -> list[str]:

@@ -134,6 +134,8 @@ class StandbyPreference:
         back since then, with nothing on it yet, may be the better one before anything could get warm there."""
         fenced = {action.node for action in transition.actions if action.task == "stonith"}
         starts = [(action.resource, action.node) for action in transition.actions if action.task == "start"]
+        stops = {(action.resource, action.node) for action in transition.actions if action.task == "stop"}
+        starts = [start for start in starts if start not in stops]  # what is only restarted for another one is not lost
         if fenced and self._drawn and any(self._standby_of(name) not in ("", node) for name, node in starts):
             # Those that were drawn have pushed others off: all are now, or that would go on one by one.
             starts = [(name, "" if number_of(name) is None else node) for name, node in starts]

@@ -226,3 +226,41 @@ resources:
     world.join(node)
     world.rest()
     assert world.done == [f"demote {stale}"]
+
+
+def after_the_loss_of_n1(homes: dict[str, str], *constraints: str, room: int = 0) -> World:
+    """Each has its standby on n2, or from there on n3. room: for how many of them on a node; 0: for all."""
+    nodes = ", ".join(f"{{name: {node}, utilization: {{cpu: {room}}}}}" for node in NODES)
+    pods = ", ".join(f"{{id: {name}, agent: pod, params: {{image: i}}, utilization: {{cpu: 1}}}}" for name in homes)
+    liked = (f"location: {{resource: {name}, node: {node}, score: 50}}" for name, node in homes.items())
+    text = f"cluster: test\nnodes: [{nodes}]\nresources: [{pods}]\n"
+    text += "options: {placement-strategy: balanced}\n" if room else ""
+    world = World.at_rest(text + "constraints:\n" + "".join(f"  - {each}\n" for each in (*liked, *constraints)))
+    assert {name: world.where(name)[0] for name in homes} == homes
+    world.standby_of = lambda name: {"n1": "n2", "n2": "n3"}.get(homes.get(name, ""), "")
+    world.lose("n1")
+    world.settle()
+    return world
+
+
+WITH_A = "colocation: {resource: c, with: a}"
+
+
+def test_no_standby_is_used_for_which_another_would_stay_down_but_those_of_others_are() -> None:
+    homes, apart = {"a": "n1", "b": "n2", "c": "n1", "d": "n1"}, "colocation: {resource: c, with: b, score: -INFINITY}"
+    world = after_the_loss_of_n1(homes, WITH_A, apart, "location: {resource: d, node: n3, score: 5}")
+    assert [world.where(name) for name in homes] == [["n3"], ["n2"], ["n3"], ["n2"]]
+
+
+def test_nor_one_that_takes_the_room_of_another() -> None:
+    world = after_the_loss_of_n1({"a": "n1", "b": "n2"}, "location: {resource: b, node: n3, score: -INFINITY}", room=1)
+    assert (world.where("a"), world.where("b")) == (["n3"], ["n2"])
+
+
+def test_nor_one_for_which_another_that_serves_would_be_moved() -> None:
+    world = after_the_loss_of_n1({"a": "n1", "b": "n2"}, "colocation: {resource: b, with: a, score: -INFINITY}")
+    assert (world.where("a"), world.where("b")) == (["n3"], ["n2"])
+
+
+def test_what_is_only_restarted_for_a_lost_one_stays_where_it_is() -> None:
+    assert after_the_loss_of_n1({"a": "n1", "b": "n2"}, "order: {first: a, then: b}").where("b") == ["n2"]
