@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from math import inf
 from typing import Any, ClassVar
 
-from hamgr.cib.instances import number_of
+from hamgr.cib.instances import RELUCTANT, number_of
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata, Parameter
 from hamgr.executor.ocf import RUNS, Ocf
@@ -104,7 +104,7 @@ from hamgr_agents.sql import (
     writing,
 )
 
-_HEIR, _MASTER, _FIRST, _RELUCTANT, _NEVER = 2000, 1000, 10, 1, "-INFINITY"
+_HEIR, _MASTER, _FIRST, _NEVER = 2000, 1000, 10, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
@@ -673,7 +673,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return _MASTER
         if state.broken and not by_order:  # the scheduler asks nobody with _NEVER, whatever was ordered
             return _NEVER
-        return FIT if state.fit else _RELUCTANT
+        return FIT if state.fit else RELUCTANT
 
     def _accepted_by(self, ctx: ActionContext) -> str:
         """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes

@@ -104,9 +104,8 @@ def closing_circles(cib: Cib, names: Collection[str]) -> list[Colocation]:
         return any(primary in own and dependent in before - own for primary, dependent in firm)
 
     def is_repeated(ban: Colocation) -> bool:
-        return (
-            ban.rsc in names and (ban.rsc, ban.rsc_role, ban.with_rsc, ban.with_rsc_role, ban.node_attribute) in theirs
-        )
+        mirrors = ((ban.rsc, role, ban.with_rsc, ban.with_rsc_role, ban.node_attribute) for role in (ban.rsc_role, ""))
+        return ban.rsc in names and not theirs.isdisjoint(mirrors)
 
     preferences = (each for each in colocations if abs(each.score) < INFINITY)
     return [*filter(is_circular, preferences), *filter(is_repeated, bans)]

@@ -6,7 +6,7 @@ What `clones`, `bundles` and `promotion` have in common, of "Clones" and "Bundle
 from __future__ import annotations
 
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE
+from hamgr.cib.instances import NO_SHUFFLE, RELUCTANT
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
@@ -144,6 +144,9 @@ def _keep_places(
         node = _place_of(child)
         if node is not None and list(staying.values()).count(node) < optimal and not _is_in_the_way(clone, child, node):
             staying[child] = node
+    for child, node in list(staying.items()):
+        if (needed := _nodes_for_the_role(clone, child)) and node not in needed and set(staying.values()) >= {*needed}:
+            del staying[child]
     may_leave, all_whole = len(set(staying.values())) == len(children), all(map(_is_whole, children))
     for child, node in reversed(staying.items()) if may_leave else staying.items():
         may_leave = may_leave and (all_whole or not _is_whole(child))
@@ -159,8 +162,13 @@ def _keep_places(
 
 def _place_of(instance: Resource) -> Node | None:
     """The node on which an instance is active, if only in part, unless something of it has failed or has to leave."""
+    return None if _failed(instance) else _home_of(instance)
+
+
+def _home_of(instance: Resource) -> Node | None:
+    """The same, or where it has failed and may be restarted."""
     node = next(iter(instance.running_on), None)
-    if node is None or instance.orphan or _failed(instance) or not node.is_available():
+    if node is None or instance.orphan or not node.is_available():
         return None
     is_only_there = all(part.running_on in ([], [node]) for part in instance.leaves())
     return node if is_only_there and _is_allowed(instance, node) else None
@@ -194,7 +202,10 @@ def _assign_instance(
     if child.placing.allocating:
         return False
     _copy_colocations(clone, child, all_colocations)
-    _draw_to_the_role(work, clone, child)
+    for_the_role = _nodes_for_the_role(clone, child)
+    _draw_to_the_role(work, child, for_the_role)
+    # Beside one that cannot be promoted, if need be. They part afterwards; changing places may never come to an end.
+    shared = for_the_role if all(counts.get(node, 0) >= per_host for node in for_the_role) else []
     if preferred is not None and child.allowed.get(preferred, -INFINITY) < 0:
         return False
     for node in list(child.allowed):
@@ -202,7 +213,7 @@ def _assign_instance(
             child.orphan
             or not node.is_available()
             or clone.allowed.get(node, -INFINITY) < 0
-            or counts.get(node, 0) >= per_host
+            or (counts.get(node, 0) >= per_host and node not in shared)
         ):
             _ban_instance(child, node)
             if work.explain and counts.get(node, 0) >= per_host:
@@ -264,9 +275,13 @@ def _place_for(primary: Resource, constraint: Colocation) -> Node | None:
 
 
 def _candidates(clone: Resource) -> list[Resource]:
-    """The instances that the role may go to. Where all run and none has it, as in a new set: those with a score."""
-    waits = all(_is_whole(each) and _place_of(each) and parts.current_role(each) != PROMOTED for each in clone.children)
-    return [each for each in clone.children if waits and each.priority > 0] or clone.children
+    """The instances that the role may go to. While none serves in it: not those that are up and say that they may lack
+    writes, if there are others."""
+    up = [each for each in clone.children if _is_whole(each) and _place_of(each)]
+    if any(parts.current_role(each) == PROMOTED for each in up):
+        return clone.children
+    hopeful = [each for each in clone.children if each not in up or each.priority > RELUCTANT]
+    return hopeful or [each for each in up if each.priority > 0] or clone.children
 
 
 def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
@@ -280,20 +295,20 @@ def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
     is_new = not any(each.running_on for each in clone.children)
     nodes = [node for node in child.allowed if all(meets(node, each, to_come=is_new) for each in binding)]
     others = (each for each in candidates if each is not child)
-    places = {_place_of(each) if each.placing.provisional else each.location(current=False) for each in others}
+    places = {_home_of(each) if each.placing.provisional else each.location(current=False) for each in others}
     return [node for node in nodes if places.isdisjoint(nodes) and node.is_available() and _is_allowed(child, node)]
 
 
 def _is_in_the_way(clone: Resource, child: Resource, node: Node) -> bool:
-    """Whether an instance that cannot be promoted is on the only node where another one could."""
-    if not binding_the_role(clone) or child in (candidates := _candidates(clone)):
+    """Whether an instance that cannot be promoted is on the only node where another one could, and takes room there."""
+    takes_room = any(part.utilization for part in child.leaves())
+    if not takes_room or not binding_the_role(clone) or child in (candidates := _candidates(clone)):
         return False
     return any(_nodes_for_the_role(clone, each) == [node] and node not in each.running_on for each in candidates)
 
 
-def _draw_to_the_role(work: WorkingSet, clone: Resource, child: Resource) -> None:
+def _draw_to_the_role(work: WorkingSet, child: Resource, nodes: list[Node]) -> None:
     """Have an instance prefer `_nodes_for_the_role`, a replica whatever its stickiness. No ban: it may not fit."""
-    nodes = _nodes_for_the_role(clone, child)
     if not nodes:
         return
     for part in () if parts.current_role(child) == PROMOTED else child.with_descendants():

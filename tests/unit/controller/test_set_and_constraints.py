@@ -6,6 +6,7 @@ import io
 from dataclasses import asdict
 from functools import partial
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from click.testing import CliRunner
@@ -20,6 +21,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.live import Live
 from hamgr.cli.render.why import render
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.operations import Op
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -440,3 +442,53 @@ def test_a_ban_that_is_written_both_ways_holds_on_the_last_node() -> None:
     back = "colocation: {resource: app, with: a, with-role: Promoted, score: -INFINITY}"
     day = day_with("pair", "app", role_with("app", "-INFINITY"), back, standby=("n1", "n2"))
     assert (nodes_of_masters(day), day.where("app")) == (["n3"], [])
+
+
+class Lacking(SetDay):
+    """Replicas that are behind lack writes: they refuse their promotion, however often they are asked."""
+
+    def end(self, op: Op, *how: Any) -> None:
+        if op.task == "promote" and op.name in self.behind:
+            self.refuses = "promote"
+        super().end(op, *how)
+
+
+@pytest.mark.parametrize("base", ["pair", "three"])
+@pytest.mark.parametrize("how", ["lost", "standby"])
+def test_the_only_one_with_all_writes_goes_straight_to_where_the_role_must_be(base: str, how: str) -> None:
+    """It was started on another node, stopped to change places with a replica, and started there again, for ever."""
+    day = Lacking(file_with(base, "app", role_with("app")))
+    day.rest()
+    day.behind = {"db:1": "1", "db:2": "1"}
+    day.rest()
+    day.trace.clear()
+    ((_, node),) = day.masters()
+    if how == "lost":
+        day.lose(node)
+    else:
+        day.order("standby", node=node, on=True, anyway=True)
+    for _ in range(10):
+        day.advance(1)
+        day.rest()
+    (there,) = day.where("app")
+    assert done(day, "start db:0") == [f"start db:0@{there}"]
+    assert day.masters() == [("db:0", there)]
+    assert len({node for name, node in day.truth if name.startswith("db")}) == 2
+
+
+@pytest.mark.parametrize("behind", [{}, {"db:1": "-INFINITY"}])
+def test_a_failed_master_does_not_change_places_with_its_replica(behind: dict[str, str]) -> None:
+    day = day_with("pair", "app", role_with("app"))
+    day.behind = dict(behind)
+    day.rest()
+    before = day.masters()
+    day.sick.update(before)
+    assert done(day, "stop db:1") == []
+    assert day.masters() == before
+
+
+def test_what_must_shun_the_set_does_though_the_role_must_shun_it_in_turn() -> None:
+    shuns = "colocation: {resource: app, with: a, score: -INFINITY}"
+    day = day_with("pair", "app", role_with("app", "-INFINITY"), shuns, standby=("n3",))
+    assert day.masters()
+    assert not set(day.where("app")) & {*day.where("db:0"), *day.where("db:1")}
