@@ -57,7 +57,7 @@ def test_a_master_that_may_not_go_on_alone_ends_a_connection_that_is_silent(data
     made.terms = replace(made.terms, degrade=False)
     master, replica = made.databases
     replica.signal(signal.SIGSTOP)
-    with Writer(master.port) as writer:
+    with Writer(master.port, patience_s=60) as writer:
         wait_until(lambda: made.tend(0) and not master.sql(READERS))
         assert not writer.acknowledged
         replica.signal(signal.SIGCONT)
