@@ -14,7 +14,8 @@ from functools import reduce
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Colocation, Expression, Location, NodeState, Rule
-from hamgr.controller.transition.ties import bound_to, in_line_with
+from hamgr.controller.transition.disk_order import MAKE_PODS
+from hamgr.controller.transition.ties import bound_to, in_line_with, needing
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 from hamgr.scheduler.transition import Transition
@@ -54,13 +55,15 @@ def staying(cib: Cib, resources: Mapping[str, str], now: datetime) -> set[str]:
     gone, and are not there at the cost of others."""
     transition = schedule(cib, now)
     costly = _costly(cib, resources, transition, now)
-    there = execute(cib, transition, now).cib
-    without = tuple(reduce(unmark, resources, state) for state in there.node_states)
-    ends = [a for a in schedule(replace(there, node_states=without), now).actions if a.task in ("stop", "migrate_to")]
+    if costly:  # the others are judged without these
+        rest = {name: node for name, node in resources.items() if base_of(name) not in costly}
+        return staying(_unmarked(cib, resources.keys() - rest.keys()), rest, now) if rest else set()
+    there = _unmarked(execute(cib, transition, now).cib, resources)
+    ends = [action for action in schedule(there, now).actions if action.task in ("stop", "migrate_to")]
     leaving = {action.resource for action in ends if resources.get(action.resource) == action.node}
     # Which instance of a set would go to the node that is left free depends on who is promoted by then.
     unsettled = {base_of(action.resource) for action in ends if number_of(action.resource) is not None}
-    return {name for name in resources if name not in leaving and base_of(name) not in unsettled | costly}
+    return {name for name in resources if name not in leaving and base_of(name) not in unsettled}
 
 
 def _costly(cib: Cib, resources: Collection[str], transition: Transition, now: datetime) -> set[str]:
@@ -69,18 +72,25 @@ def _costly(cib: Cib, resources: Collection[str], transition: Transition, now: d
     share_room = read_options(cib, int(now.timestamp())).placement != "default"
     if not share_room and not any(isinstance(one, Colocation) for one in cib.constraints):
         return set()
-    plain = schedule(replace(cib, node_states=tuple(reduce(unmark, resources, one) for one in cib.node_states)), now)
+    plain = schedule(_unmarked(cib, resources), now)
     (stops, starts), (plain_stops, plain_starts) = map(_stopped_and_started, (transition, plain))
     names = set(map(base_of, resources))
     down = ((stops - plain_stops) | (plain_starts - (plain_stops - stops))) - starts
-    harmed = set(map(base_of, down)) | (set(map(base_of, stops - plain_stops)) - in_line_with(cib, names))
-    return names if harmed and share_room else bound_to(cib, harmed)
+    pods = {base_of(action.resource) for action in transition.actions if action.params.keys() & MAKE_PODS}
+    going_along = needing(cib, names) | (in_line_with(cib, names) - pods)  # a disk that is in no group, say
+    harmed = set(map(base_of, down)) | (set(map(base_of, stops - plain_stops)) - going_along)
+    tied = bound_to(cib, harmed) & names
+    return tied or (names if harmed and share_room else set())
 
 
 def _stopped_and_started(transition: Transition) -> list[set[str]]:
     """Primitives, but for fence devices: where those are on record costs nobody anything."""
     actions = [each for each in transition.actions if each.agent is not None and each.agent.standard != "stonith"]
     return [{each.resource for each in actions if each.task == task} for task in ("stop", "start")]
+
+
+def _unmarked(cib: Cib, resources: Collection[str]) -> Cib:
+    return replace(cib, node_states=tuple(reduce(unmark, resources, state) for state in cib.node_states))
 
 
 def _marks(state: NodeState, resource: str = "") -> list[str]:

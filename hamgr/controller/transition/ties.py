@@ -42,6 +42,13 @@ def in_line_with(
     return _names(cib, waiting | _with_needed(needs, tops, places))
 
 
+def needing(cib: Cib, names: Iterable[str]) -> set[str]:
+    """These resources, and what needs them."""
+    tops = _tops(cib)
+    needs = (each for each in cib.constraints if _is_need(each, optional=False))
+    return _names(cib, with_what_waits(list(_ties(needs, tops)), _places(names, tops)))
+
+
 def needed_by(cib: Cib, name: str) -> set[str]:
     """That resource, and those that it has to be stopped for."""
     tops = _tops(cib)

@@ -243,13 +243,10 @@ def after_the_loss_of_n1(homes: dict[str, str], *constraints: str, room: int = 0
     return world
 
 
-WITH_A = "colocation: {resource: c, with: a}"
-
-
-def test_no_standby_is_used_for_which_another_would_stay_down_but_those_of_others_are() -> None:
-    homes, apart = {"a": "n1", "b": "n2", "c": "n1", "d": "n1"}, "colocation: {resource: c, with: b, score: -INFINITY}"
-    world = after_the_loss_of_n1(homes, WITH_A, apart, "location: {resource: d, node: n3, score: 5}")
-    assert [world.where(name) for name in homes] == [["n3"], ["n2"], ["n3"], ["n2"]]
+def test_no_standby_is_used_for_which_another_would_stay_down() -> None:
+    homes, apart = {"a": "n1", "b": "n2", "c": "n1"}, "colocation: {resource: c, with: b, score: -INFINITY}"
+    world = after_the_loss_of_n1(homes, "colocation: {resource: c, with: a}", apart)
+    assert [world.where(name) for name in homes] == [["n3"], ["n2"], ["n3"]]
 
 
 def test_nor_one_that_takes_the_room_of_another() -> None:
@@ -257,10 +254,25 @@ def test_nor_one_that_takes_the_room_of_another() -> None:
     assert (world.where("a"), world.where("b")) == (["n3"], ["n2"])
 
 
-def test_nor_one_for_which_another_that_serves_would_be_moved() -> None:
-    world = after_the_loss_of_n1({"a": "n1", "b": "n2"}, "colocation: {resource: b, with: a, score: -INFINITY}")
-    assert (world.where("a"), world.where("b")) == (["n3"], ["n2"])
+@pytest.mark.parametrize("room", [0, 9])
+def test_nor_one_for_which_another_that_serves_would_be_moved_but_those_of_others_are(room: int) -> None:
+    homes, apart = {"a": "n1", "b": "n2", "d": "n1"}, "colocation: {resource: b, with: a, score: -INFINITY}"
+    world = after_the_loss_of_n1(homes, apart, "location: {resource: d, node: n3, score: 5}", room=room)
+    assert [world.where(name) for name in homes] == [["n3"], ["n2"], ["n2"]]
 
 
 def test_what_is_only_restarted_for_a_lost_one_stays_where_it_is() -> None:
     assert after_the_loss_of_n1({"a": "n1", "b": "n2"}, "order: {first: a, then: b}").where("b") == ["n2"]
+
+
+@pytest.mark.parametrize(
+    ("needed", "moves"), [("pod, params: {image: i}", False), ("volume, params: {claim: c}", True)]
+)
+def test_what_has_failed_takes_its_disk_to_its_standby_and_no_application_that_serves(needed: str, moves: bool) -> None:
+    world, node = World.serving(f"""cluster: test
+nodes: [n1, n2, n3]
+resources: [{{id: a, agent: {needed}}}, {{id: db, agent: pod, params: {{image: i}}}}]
+constraints: [{{colocation: {{resource: db, with: a}}}}, {{order: {{first: a, then: db}}}}]
+""")
+    other = next(name for name in NODES if name != node)
+    assert [fails(world, GONE, other)] == world.where("a") == [other if moves else node]
