@@ -140,6 +140,7 @@ class Placing:
         "exclusive_discovery",
         "locations",
         "merging",
+        "promotion_score",
         "provisional",
         "sort_index",
         "tickets",
@@ -152,6 +153,7 @@ class Placing:
         self.allocating = False
         self.merging = False
         self.sort_index = 0  # of a promotable clone's instance: the higher, the sooner it is promoted
+        self.promotion_score = 0  # of the same, on the node where it runs
         self.discovery: dict[Node, str] = {}  # never or exclusive, by node
         self.exclusive_discovery = False
         self.with_primaries: list[Colocation] = []  # colocations of which this is the dependent

@@ -99,6 +99,7 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
         _keep_places(work, rsc, children, counts, min(optimal, per_host), maximum < available, per_host)
         # They get the places that are left: two that have one between them would take it from each other for ever.
         driven_off = [child for child in children if child.running_on and not _is_allowed(child, child.running_on[0])]
+        driven_off += [each for each in children if (at := _place_of(each)) and _is_in_the_way(rsc, each, at)]
         children = sorted(children, key=lambda child: child in driven_off)
     assigned = sum(counts.values())
     for child in children:
@@ -280,8 +281,13 @@ def _candidates(clone: Resource) -> list[Resource]:
     up = [each for each in clone.children if _is_whole(each) and _place_of(each)]
     if any(parts.current_role(each) == PROMOTED for each in up):
         return clone.children
-    hopeful = [each for each in clone.children if each not in up or each.priority > RELUCTANT]
-    return hopeful or [each for each in up if each.priority > 0] or clone.children
+    scores = {each: each.placing.promotion_score for each in up}
+    hopeful = [each for each in clone.children if (scores[each] > RELUCTANT if each in up else _may_run(each))]
+    return hopeful or [each for each in up if scores[each] > 0] or clone.children
+
+
+def _may_run(instance: Resource) -> bool:
+    return any(node.is_available() and _is_allowed(instance, node) for node in instance.allowed)
 
 
 def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:

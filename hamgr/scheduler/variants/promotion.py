@@ -91,6 +91,8 @@ def add_scores(work: WorkingSet, clone: Resource) -> None:
                 if work.explain:
                     work.because("promotion-preference", child, node, score=score)
             child.priority = max(child.priority, score)
+            if node in child.running_on:
+                child.placing.promotion_score = score
 
 
 # --- choice -------------------------------------------------------------------------------------------

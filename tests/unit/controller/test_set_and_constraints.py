@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 from dataclasses import asdict
 from functools import partial
+from itertools import islice
 from types import SimpleNamespace
 from typing import Any
 
@@ -447,33 +448,65 @@ def test_a_ban_that_is_written_both_ways_holds_on_the_last_node() -> None:
 class Lacking(SetDay):
     """Replicas that are behind lack writes: they refuse their promotion, however often they are asked."""
 
+    corrupt = ""  # the instance whose starts fail
+
+    @classmethod
+    def at_rest(cls, text: str) -> Lacking:
+        day = cls(text)
+        day.rest()
+        day.behind = {"db:1": "1", "db:2": "1"}
+        day.rest()
+        day.trace.clear()
+        return day
+
+    def go_on(self) -> None:
+        """There is no rest while one refuses."""
+        for _ in range(10):
+            self.advance(1)
+            list(islice(self.steps(), 20))
+
     def end(self, op: Op, *how: Any) -> None:
+        if (op.task, op.name) == ("start", self.corrupt):
+            self.fails = "start"
         if op.task == "promote" and op.name in self.behind:
             self.refuses = "promote"
         super().end(op, *how)
 
 
-@pytest.mark.parametrize("base", ["pair", "three"])
+@pytest.mark.parametrize(("base", "priority"), [("pair", 0), ("three", 0), ("pair", 10)])
 @pytest.mark.parametrize("how", ["lost", "standby"])
-def test_the_only_one_with_all_writes_goes_straight_to_where_the_role_must_be(base: str, how: str) -> None:
+def test_the_only_one_with_all_writes_goes_straight_to_where_the_role_must_be(
+    base: str, priority: int, how: str
+) -> None:
     """It was started on another node, stopped to change places with a replica, and started there again, for ever."""
-    day = Lacking(file_with(base, "app", role_with("app")))
-    day.rest()
-    day.behind = {"db:1": "1", "db:2": "1"}
-    day.rest()
-    day.trace.clear()
+    text = file_with(base, "app", role_with("app"))
+    day = Lacking.at_rest(text.replace("unique: true", f"unique: true, priority: {priority}"))
     ((_, node),) = day.masters()
     if how == "lost":
         day.lose(node)
     else:
         day.order("standby", node=node, on=True, anyway=True)
-    for _ in range(10):
-        day.advance(1)
-        day.rest()
+    day.go_on()
     (there,) = day.where("app")
     assert done(day, "start db:0") == [f"start db:0@{there}"]
     assert day.masters() == [("db:0", there)]
     assert len({node for name, node in day.truth if name.startswith("db")}) == 2
+
+
+def test_where_that_one_starts_nowhere_a_replica_goes_there_so_that_its_loss_can_be_accepted() -> None:
+    day = Lacking.at_rest(file_with("pair", "app", role_with("app")))
+    day.corrupt = "db:0"
+    day.sick.update(day.masters())
+    day.go_on()
+    assert f"promote db:1@{day.where('app')[0]} refused" in day.trace
+
+
+def test_a_replica_that_lacks_writes_makes_room_for_it_on_a_full_node() -> None:
+    apart = "colocation: {resource: a, role: Promoted, with: b, with-role: Promoted, score: -INFINITY}"
+    day = Lacking.at_rest(file_with("pair", "second set", "room", apart))
+    day.lose(day.masters()[0][1])
+    day.go_on()
+    assert [name for name, _ in day.masters()] == ["db:0"]
 
 
 @pytest.mark.parametrize("behind", [{}, {"db:1": "-INFINITY"}])
