@@ -52,7 +52,7 @@ constraints:
     [
         (0, "", False),  # back where it likes to be
         (100, "", True),
-        (100, "  - {colocation: {resource: web, with: db, score: -INFINITY}}\n", True),  # another one has to go, not it
+        (100, "  - {colocation: {resource: web, with: db, score: -INFINITY}}\n", False),  # another one would have to go
         (100, "  - {location: {resource: db, node: n2, score: -200}}\n", False),
     ],
 )
