@@ -11,7 +11,7 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from random import Random
 
 import pytest
@@ -45,7 +45,12 @@ def happenings(day: Day, chance: Random, undo: list[Callable[[], None]]) -> dict
 
     def order(kind: str, back: dict[str, object], **body: object) -> None:
         day.order(kind, **body)
-        undo.append(lambda: day.order(kind, **body | back))
+        undo.append(lambda: take_back(kind, body | back))
+
+    def take_back(kind: str, body: dict[str, object]) -> None:
+        # A second `enable` is refused while another name is still disabled; that one's turn comes.
+        with suppress(Refusal) if kind == "target-role" else nullcontext():
+            day.order(kind, **body)
 
     def locate(kind: str) -> None:
         day.order(kind, resource="a", node=node, role=role)
