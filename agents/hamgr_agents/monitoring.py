@@ -72,12 +72,18 @@ class Patience:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._troubles: dict[tuple[str, str], _Trouble] = {}
-        self._crashed: dict[str, float] = {}  # resource: when it was last given up for crashing
+        self._crashed: dict[str, tuple[float, str]] = {}  # resource: when and where it was last given up for crashing
 
     def forget(self, ctx: ActionContext) -> None:
         """It is well, gone, or nobody can tell: what comes next is counted anew."""
         with self._lock:
             self._troubles.pop((ctx.name, ctx.node), None)
+
+    def forget_crash(self, ctx: ActionContext) -> None:
+        """It is probed here, as after `hamgr cleanup`: that it was given up here for crashing is history."""
+        with self._lock:
+            if ctx.name in self._crashed and self._crashed[ctx.name][1] == ctx.node:
+                del self._crashed[ctx.name]
 
     def hung(self, ctx: ActionContext) -> str:
         """The UID of the pod here whose processes were found to hang, so that they will hardly end; else empty."""
@@ -138,8 +144,8 @@ class Patience:
                 known = _Trouble(uid, now, now)
             known = replace(known, seen_at=now)
             if judged.state is PodState.CRASHING:
-                if now - self._crashed.get(ctx.name, float("-inf")) >= _CRASHES_APART_S:
-                    self._crashed[ctx.name] = now
+                if ctx.name not in self._crashed or now - self._crashed[ctx.name][0] >= _CRASHES_APART_S:
+                    self._crashed[ctx.name] = now, ctx.node
                     known = replace(known, given_up=True)
                 known = replace(known, back_off_s=max(known.back_off_s, back_off_s(pod)))
             self._troubles[key] = known

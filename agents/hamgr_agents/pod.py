@@ -567,6 +567,8 @@ class PodAgent(Agent):
         A probe's NOT_RUNNING lets the resource start elsewhere without a stop here: not while something may be left.
         A recurring monitor's says that the pod was taken away: one that has ended by itself has failed.
         """
+        if not ctx.interval_ms:
+            self._patience.forget_crash(ctx)
         try:
             pod = self._our_pod(ctx)
         except Unavailable:  # what was seen before an outage says nothing after it

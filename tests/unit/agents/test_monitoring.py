@@ -201,6 +201,13 @@ def test_a_container_that_crashes_again_is_recovered_at_once_and_then_not_before
     assert world.judge(crashing("5m0s", "u2"), node="n2").rc is Ocf.ERR_GENERIC
 
 
+@pytest.mark.parametrize(("probed", "rc"), [("n1", Ocf.ERR_GENERIC), ("n3", Ocf.OK)])
+def test_but_at_once_again_after_a_cleanup_of_that_failure(world: World, probed: str, rc: Ocf) -> None:
+    assert world.judge(crashing("10s")).rc is Ocf.ERR_GENERIC
+    world.patience.forget_crash(world.context(probed))
+    assert world.judge(crashing("10s", "u2"), node="n2").rc is rc
+
+
 def test_a_full_disk_is_told_and_nothing_is_moved_for_it(world: World) -> None:
     world.host = HostView(disks={"pv-1": DiskView(10 * GIB, 0, full=True), "pv-2": DiskView(1, 1, read_only=True)})
     result = world.judge(pod())
