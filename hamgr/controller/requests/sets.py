@@ -19,7 +19,7 @@ from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.transition.rolling import unmanaged_with_master, unwatched_master
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, promotion_score
+from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, is_kept_out, promotion_score
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 
@@ -206,6 +206,10 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     if (master := _untended(running)) is not None:
         advice = f"mend that first. Only if the servers need new certificates: `hamgr disable {resource}`, `enable`"
         raise _refusal(master, "have a replica follow it again", advice)
+    has_master = any(peer.role == PROMOTED for peer in running)
+    if out := next((peer for peer in running if has_master and is_kept_out(peer.instance, peer.attributes)), None):
+        text = f"{out.instance} is kept out, and the master's restart would wait for it. Nothing was changed"
+        raise Refusal(f"{text}: `hamgr status` says why, and what brings it back", Exit.UNAVAILABLE)
     for peer in running:
         parts.cluster_state.set_state(history.outdated(parts.cluster_state.state(peer.node), peer.instance))
     parts.transitions.reschedule(f"{by} asked for a restart")

@@ -6,10 +6,12 @@ from collections.abc import Iterator
 
 from hamgr.api.status import (
     CRITICAL,
+    STANDBY_WARMING,
     Finding,
     NodeStatus,
     ResourceStatus,
     StatusDoc,
+    some_of,
 )
 from hamgr.controller.status.lasting import Lasting
 from hamgr.controller.status.leaves import REPLICATED, has_promoted, is_down, primitives
@@ -27,6 +29,8 @@ REPLICA_S = 10.0
 
 WRITES_S = 5.0
 """Seconds for which writes may wait for a replica: after that the master goes on alone, unless it may not."""
+
+_MASTER_ALONE = "master-alone"
 
 
 def unwatched_masters(doc: StatusDoc, node: str = "") -> str:
@@ -52,12 +56,12 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                         "and writes wait when the replicas are lost"
                     )
                     yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
-                if node.attributes.get(f"{ALONE}{leaf.id}") and len(top.children) > 1:
+                if _is_alone(top, leaf, node):
                     text = (
                         f"no replica could take over from {leaf.id} on {node.name}: a failover has to bring its disk "
                         f"up elsewhere. `hamgr status` and `hamgr why {top.id}` tell of the other instances"
                     )
-                    yield Lasting(Finding("master-alone", text, resource=leaf.id, node=node.name), REPLICA_S)
+                    yield Lasting(Finding(_MASTER_ALONE, text, resource=leaf.id, node=node.name), REPLICA_S)
                 continue
             why = node.attributes.get(f"{READS}{leaf.id}", "yes")
             if why != "yes":
@@ -67,6 +71,22 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                 if has_stopped_following(leaf.id, node.attributes) and has_promoted(top):
                     text, after_s = f"{text}; `hamgr reseed {leaf.id}` gives it a new copy of the data", 0.0
                 yield Lasting(Finding("replica", text, resource=leaf.id, node=node.name), after_s)
+
+
+def catching_up(doc: StatusDoc) -> Iterator[Finding]:
+    """One notice for the masters that are alone, until the document's findings warn of it: who takes out one node after
+    another is to know."""
+    warned = {finding.resource for finding in doc.findings if finding.code == _MASTER_ALONE}
+    leaves = ((top, leaf) for top in doc.resources if top.promotable for leaf in primitives(top))
+    alone = (leaf.id for top, leaf in leaves if any(_is_alone(top, leaf, node) for node in doc.nodes))
+    if names := [name for name in alone if name not in warned]:
+        text = f"no replica could take over from {some_of(names)} yet, so a failover would have to move a disk"
+        yield Finding(STANDBY_WARMING, text)
+
+
+def _is_alone(top: ResourceStatus, leaf: ResourceStatus, node: NodeStatus) -> bool:
+    is_master = leaf.role == "Promoted" and node.name in leaf.nodes
+    return is_master and len(top.children) > 1 and bool(node.attributes.get(f"{ALONE}{leaf.id}"))
 
 
 def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:

@@ -29,6 +29,7 @@ from hamgr.controller.status.lasting import Lasting, Patience
 from hamgr.controller.status.leaves import needing_reasons
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.progress import held_back, progress
+from hamgr.controller.status.replica_health import catching_up
 from hamgr.controller.status.resource_health import warming
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import FenceRecord, Outcome
@@ -238,7 +239,7 @@ class Reporter:
         hindrances = [*self._sight()] or self._held_up()
         found = self._patience.settle((*assess(document, insight), *hindrances), self._clock())
         document = document.with_findings((*found, *document.findings))
-        return replace(document, notices=(*warming(document, insight), *document.notices))
+        return replace(document, notices=(*warming(document, insight), *catching_up(document), *document.notices))
 
     def _quickly_said(self) -> StatusDoc:
         token = self._leadership.token

@@ -5,6 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
+from fixtures.desk import Desk
 from fixtures.leader_world import Told, published_by, reporter_of
 from fixtures.stepped_world import GROUP, SET, Stepped, at_rest
 
@@ -12,6 +13,8 @@ from hamgr.api.events import Event
 from hamgr.api.incidents import incidents
 from hamgr.api.status import Finding
 from hamgr.cib import history
+from hamgr.cli.render.status import render_oneline
+from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.agent import RAN_HERE
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
@@ -296,3 +299,24 @@ def test_nobody_is_promoted_beside_a_master_whose_node_is_in_maintenance() -> No
     world.rest()
     assert (world.done, world.violations, world.leader.refusals.waiting) == ([], [], False)
     assert any("writes to db:0 wait while no replica acknowledges" in one.text for one in findings(world))
+
+
+def test_the_line_for_monitoring_tells_of_a_master_that_is_alone_before_that_is_a_warning() -> None:
+    world = at_rest()
+    desk = Desk(world)
+    plain, _ = render_oneline(desk.look())
+    world.say("db:0", alone="yes")
+    world.rest()
+    told = f"{plain}; no replica could take over from db:0 yet, so a failover would have to move a disk"
+    assert render_oneline(desk.look()) == (told, 0)
+    later = desk.look(after_s=11)
+    assert ([finding.code for finding in later.findings], later.notices) == (["master-alone"], ())
+
+
+def test_no_restart_of_a_set_begins_that_would_wait_for_ever() -> None:
+    world = at_rest()
+    world.say("db:1", state="kept out: it has other rows")
+    with pytest.raises(Refusal, match="db:1 is kept out"):
+        world.order("restart", resource="a")
+    world.rest()
+    assert world.done == []
