@@ -45,7 +45,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.parked import why_refused
+from hamgr.kube.parked import GRACE_S, why_refused
 from hamgr.kube.pods import (
     Judgment,
     PodState,
@@ -921,7 +921,7 @@ def _was_started_by(ctx: ActionContext, pod: Obj) -> bool:
 def _send_away(ctx: ActionContext, parked_pod: Obj) -> None:
     """A pod that has changed since it was read is left alone: it is judged anew the next time the controller asks."""
     with contextlib.suppress(Conflict):
-        delete_gracefully(access(ctx).kube, parked_pod)
+        delete_gracefully(access(ctx).kube, parked_pod, GRACE_S)
 
 
 def _unmarked(pod: Obj) -> Obj:

@@ -33,12 +33,16 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import find, grace_of, has_run, is_removed_by_force, node_of
+from hamgr.kube.pods import find, has_run, is_removed_by_force, node_of
 from hamgr.kube.volumes import Attachment, attached_pv, claims_of, written_sources
 
 PATIENCE_S = 0.2
 """For how long a kubelet may take to let a pod go of which it has started nothing; then it goes by force. One that
 waits for its next two looks at the containers would hold up a failover for one to two seconds."""
+
+GRACE_S = 2
+"""Between SIGTERM and SIGKILL, for a parked pod that got its disk just as it was sent away. It has had no client, and a
+container that is only beginning misses the SIGTERM."""
 
 _CATCHES_UP_S = 240  # a minute each: its watch's pause, its new list, its look for deleted pods and at attachments
 
@@ -174,7 +178,7 @@ def send_away(kube: Kube, name: str, namespace: str, uid: str, *, by_force: bool
     pod = find(kube, name, namespace)
     if pod is None or uid_of(pod) != uid or not _waits(pod):
         return
-    grace = 0 if by_force else max(grace_of(pod), 1)
+    grace = 0 if by_force else GRACE_S
     with suppress(NotFound, Conflict):
         kube.delete(POD.path(name, namespace), uid=uid, resource_version=revision_of(pod), grace=grace)
 

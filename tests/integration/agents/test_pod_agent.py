@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from fixtures.scripted_cluster import DRIVER, ScriptedCluster
@@ -1033,6 +1034,17 @@ def test_a_parked_pod_that_got_the_volume_counts_as_running(
     assert agent.perform("unpark", context("db", "n2", template=WITH_DISK)).rc is Ocf.ERR_GENERIC
     assert agent.perform("start", context("db", "n2", template=WITH_DISK)).rc is Ocf.OK
     assert not is_parked(pod(world.kube, "db-n2"))
+
+
+def test_a_parked_pod_is_given_little_time_to_end(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
+    """One that got the disk at that moment missed its SIGTERM, and held the disk for half a minute."""
+    world.add_volume("data")
+    there = context("db", "n2", template=WITH_DISK)
+    assert agent.perform("start", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
+    assert agent.perform("park", there).rc is Ocf.OK
+    with patch.object(there.kube, "delete") as delete:
+        assert agent.perform("unpark", there).rc is Ocf.OK
+    assert delete.call_args.kwargs["grace"] == 2
 
 
 def test_parked_pods_on_other_nodes_give_way(world: ScriptedCluster, context: Context, agent: PodAgent) -> None:
