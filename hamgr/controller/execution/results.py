@@ -150,7 +150,8 @@ class OperationResults:
         if is_new_find:  # no start tells that it is back: a standby that Kubernetes has started, say
             result = replace(result, acted=True, reason=result.reason or "it runs there already")
         self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
-        if was_degraded and not failed and not history.is_degraded(self._cluster_state.state(node), name):
+        is_up = not failed and result.op.task != "stop"
+        if was_degraded and is_up and not history.is_degraded(self._cluster_state.state(node), name):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
 
     def _outrank(self, promoted: OpResult) -> None:

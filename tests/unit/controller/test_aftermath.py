@@ -320,3 +320,12 @@ def test_no_restart_of_a_set_begins_that_would_wait_for_ever() -> None:
         world.order("restart", resource="a")
     world.rest()
     assert world.done == []
+
+
+def test_what_was_degraded_is_not_called_well_for_being_stopped() -> None:
+    world = at_rest(GROUP)
+    world.report(next(op for op in world.executor.recurring() if op.name == "db"), Ocf.DEGRADED)
+    world.order("target-role", resource="a", role="Stopped")
+    world.rest()
+    assert "stop db" in world.done
+    assert "recovered" not in dict(world.told)
