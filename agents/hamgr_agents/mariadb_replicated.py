@@ -230,6 +230,7 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         self._since = Since()
         self._guard = threading.Lock()
         self._passwords: dict[tuple[str, str, str], _Known] = {}
+        self._gave_way: set[str] = set()  # instances, since one of their set was last seen promoted
         self._refused: dict[str, _Refusal] = {}
         self._applying: dict[str, float] = {}
         self._preparations: dict[str, tuple[str, object, float, float]] = {}  # instance: pod, run, and as `_prepared`
@@ -673,7 +674,18 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return _MASTER
         if state.broken and not by_order:  # the scheduler asks nobody with _NEVER, whatever was ordered
             return _NEVER
-        return FIT if state.fit else RELUCTANT
+        return FIT if state.fit and not self._may_lack_writes(ctx, record) else RELUCTANT
+
+    def _may_lack_writes(self, ctx: ActionContext, record: SetRecord) -> bool:
+        """Whether nobody is promoted, and the last master has gone on alone or this one has given way to another. That
+        holds while the other one is down: it may be on its way to the only node where the role can be."""
+        with self._guard:
+            if any(peer.role == PROMOTED and not peer.lost for peer in ctx.peers):
+                self._gave_way.discard(ctx.instance)
+                return False
+            gave_way = ctx.instance in self._gave_way
+        is_handed_over = record.handover is not None and time.time() < record.handover.until
+        return gave_way or (bool(record.alone) and not is_handed_over)
 
     def _accepted_by(self, ctx: ActionContext) -> str:
         """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes
@@ -731,6 +743,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         until = ctx.clock() + _REFUSED_S
         with self._guard:
             self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more, promoted_by)
+            if refused.better is not None:
+                self._gave_way.add(ctx.instance)
         scores = promotion_score(ctx.instance, _NEVER)
         return ActionResult(Ocf.ERR_GENERIC, str(refused), attributes=scores, waiting=True)
 

@@ -278,12 +278,18 @@ def _place_for(primary: Resource, constraint: Colocation) -> Node | None:
 def _candidates(clone: Resource) -> list[Resource]:
     """The instances that the role may go to. While none serves in it: not those that are up and say that they may lack
     writes, if there are others."""
-    up = [each for each in clone.children if _is_whole(each) and _place_of(each)]
+    up = [each for each in clone.children if _is_up(each)]
     if any(parts.current_role(each) == PROMOTED for each in up):
         return clone.children
     scores = {each: each.placing.promotion_score for each in up}
     hopeful = [each for each in clone.children if (scores[each] > RELUCTANT if each in up else _may_run(each))]
     return hopeful or [each for each in up if scores[each] > 0] or clone.children
+
+
+def _is_up(instance: Resource) -> bool:
+    """Not while it is being started: it has no score yet."""
+    is_starting = any(part.recorded.start_pending for part in instance.leaves())
+    return _is_whole(instance) and _place_of(instance) is not None and not is_starting
 
 
 def _may_run(instance: Resource) -> bool:
@@ -300,7 +306,10 @@ def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
         return []
     is_new = not any(each.running_on for each in clone.children)
     nodes = [node for node in child.allowed if all(meets(node, each, to_come=is_new) for each in binding)]
-    others = (each for each in candidates if each is not child)
+    others = [each for each in candidates if each is not child]
+    homeless = (each for each in others if each.placing.provisional and not each.orphan and not _home_of(each))
+    if _home_of(child) and any(_is_allowed(each, node) for each in homeless for node in nodes if node.is_available()):
+        return []  # that one has to go somewhere anyway
     places = {_home_of(each) if each.placing.provisional else each.location(current=False) for each in others}
     return [node for node in nodes if places.isdisjoint(nodes) and node.is_available() and _is_allowed(child, node)]
 

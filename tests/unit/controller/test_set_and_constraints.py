@@ -525,3 +525,17 @@ def test_what_must_shun_the_set_does_though_the_role_must_shun_it_in_turn() -> N
     day = day_with("pair", "app", role_with("app", "-INFINITY"), shuns, standby=("n3",))
     assert day.masters()
     assert not set(day.where("app")) & {*day.where("db:0"), *day.where("db:1")}
+
+
+@pytest.mark.parametrize("slow", ["start disk:0", "start db:0"])
+def test_a_lost_master_goes_to_a_third_node_for_the_role_and_its_replica_stays(slow: str) -> None:
+    day = day_with("pair", "app", role_with("app"))
+    (third,) = {"n1", "n2", "n3"} - {*day.where("db:0"), *day.where("db:1")}
+    day.order("ban", resource="app", node=day.where("db:1")[0])
+    day.lose(day.masters()[0][1])
+    day.hold(slow)
+    day.transitions.reschedule("something else")
+    day.rest()
+    day.slow_ops.clear()
+    assert done(day, "stop") == []
+    assert day.masters() == [("db:0", third)]

@@ -15,7 +15,7 @@ from hamgr_agents.replication.group import NoPod
 from hamgr_agents.replication.gtid import writers
 from hamgr_agents.replication.instance_pod import PREPARE
 from hamgr_agents.replication.promotion import Refused, _last_of
-from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.tending import State
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -77,7 +77,7 @@ def test_who_was_refused_is_not_asked_again_for_a_minute(refused: tuple[Replicat
 
 def test_a_refusal_ends_when_the_node_of_the_better_one_is_lost(refused: tuple[ReplicatedMariaDbAgent, Any]) -> None:
     agent, ctx = refused
-    assert score(agent, replace(ctx, peers=(replace(MASTER, lost=True), REPLICA))) == 100
+    assert score(agent, replace(ctx, peers=(replace(MASTER, lost=True), REPLICA))) == 1
 
 
 def test_a_refusal_ends_when_the_better_one_runs_no_more(
@@ -86,6 +86,35 @@ def test_a_refusal_ends_when_the_better_one_runs_no_more(
     agent, ctx = refused
     pods.clear()
     assert score(agent, ctx) == 100
+
+
+def test_who_has_given_way_is_reluctant_until_one_is_promoted(
+    refused: tuple[ReplicatedMariaDbAgent, Any], pods: list[dict[str, Any]]
+) -> None:
+    """The better one was stopped to go where the role must be, and then seemed to be needed there no more."""
+    agent, ctx = refused
+    pods.clear()
+    without = replace(ctx, peers=(REPLICA,))
+    assert [score(agent, each) for each in (without, without, ctx, without)] == [1, 1, 100, 100]
+
+
+@pytest.mark.parametrize(
+    ("peers", "handover", "expected"),
+    [
+        ((MASTER, REPLICA), None, 100),
+        ((replace(MASTER, lost=True), REPLICA), None, 1),
+        ((REPLICA,), Handover(0, "", float("inf")), 100),
+        ((REPLICA,), Handover(0, "", 0.0), 1),
+    ],
+)
+def test_so_is_the_replica_of_a_master_that_went_on_alone_and_has_not_handed_over(
+    peers: tuple[Peer, ...], handover: Handover | None, expected: int
+) -> None:
+    ctx, record = (
+        ActionContext("db", "n2", instance="db:1", peers=peers),
+        replace(RECORD, alone="so", handover=handover),
+    )
+    assert ReplicatedMariaDbAgent()._score(ctx, record, State(fit=True)) == expected
 
 
 def test_one_that_is_kept_out_can_be_promoted_by_order_alone() -> None:
