@@ -80,7 +80,8 @@ def guarded_server(tls_server: EtcdServer, certificates: Certificates) -> EtcdSe
 
 
 def settings(server: EtcdServer, **fields: Any) -> StoreConfig:
-    defaults: dict[str, Any] = {"cluster": "t", "request_timeout_s": 1.0, "attempt_timeout_s": 1.0, "silence_s": 0.3}
+    in_s = 5.0 if fields.get("password") else 1.0  # etcd hashes it, which takes its time on a busy machine
+    defaults: dict[str, Any] = {"cluster": "t", "request_timeout_s": in_s, "attempt_timeout_s": in_s, "silence_s": 0.3}
     return StoreConfig((server.endpoint,), **(defaults | fields))
 
 
