@@ -145,7 +145,7 @@ def _keep_places(
         node = _place_of(child)
         if node is not None and list(staying.values()).count(node) < optimal and not _is_in_the_way(clone, child, node):
             staying[child] = node
-    for child, node in list(staying.items()):
+    for child, node in list(staying.items()):  # but for one that has to join another for the role
         if (needed := _nodes_for_the_role(clone, child)) and node not in needed and set(staying.values()) >= {*needed}:
             del staying[child]
     may_leave, all_whole = len(set(staying.values())) == len(children), all(map(_is_whole, children))
