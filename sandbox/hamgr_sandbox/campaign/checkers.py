@@ -310,6 +310,7 @@ def _intents(intents: Sequence[Intent]) -> Iterator[Finding]:
                 last = f"{other.task} {other.rc}" if other.task else "nothing"
                 what = f"{intent.task} of {intent.resource} on {intent.node}"
                 then = f"{other.node} was {other.standing} and the last on record there was: {last}"
+                then += "; its disks were proved gone" if other.released else ""
                 text = f"{what} was begun at revision {intent.revision}, when {then}"
                 yield Finding(START_TOO_SOON, text)
 
