@@ -104,7 +104,7 @@ from hamgr_agents.sql import (
     writing,
 )
 
-_HEIR, _MASTER, _FIRST, _NEVER = 2000, 1000, 10, "-INFINITY"
+_HEIR, _MASTER, _FIRST, _BEHIND, _NEVER = 2000, 1000, 10, 1, "-INFINITY"
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
@@ -674,7 +674,9 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
             return _MASTER
         if state.broken and not by_order:  # the scheduler asks nobody with _NEVER, whatever was ordered
             return _NEVER
-        return FIT if state.fit and not self._may_lack_writes(ctx, record) else RELUCTANT
+        if not state.fit:
+            return _BEHIND
+        return RELUCTANT if self._may_lack_writes(ctx, record) else FIT
 
     def _may_lack_writes(self, ctx: ActionContext, record: SetRecord) -> bool:
         """Whether nobody is promoted, and the last master has gone on alone or this one has given way to another. That
@@ -945,7 +947,7 @@ def _seed(ctx: ActionContext, record: SetRecord) -> str:
 def _donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:
     """Who may give a copy: replicas that have everything before the master, which has enough to do."""
     others = [peer for peer in ctx.peers if peer.number != ctx.number and peer.pod_ip and not peer.lost]
-    able = [peer for peer in others if peer.number == record.master or peer.score >= FIT]
+    able = [peer for peer in others if peer.number == record.master or peer.score >= FIT or peer.score == RELUCTANT]
     return sorted(able, key=lambda peer: peer.number == record.master)
 
 

@@ -18,8 +18,8 @@ against mandatory colocations, unless what it has to be with is nowhere. They go
 NO_SHUFFLE = "hamgr-no-shuffle"
 """A meta attribute that hamgr gives to clones whose instances have disks of their own. Pacemaker 2.1.5 has instances
 change places so that the one with the best promotion score gets the preferred node, anew after each promotion."""
-RELUCTANT = 1
-"""The promotion score of a replica that may lack what was acknowledged."""
+RELUCTANT = 2
+"""The promotion score of a replica that would be fit, had not another one got further; one that is behind has less."""
 
 
 def base_of(instance: str) -> str:

@@ -454,7 +454,7 @@ class Lacking(SetDay):
     def at_rest(cls, text: str) -> Lacking:
         day = cls(text)
         day.rest()
-        day.behind = {"db:1": "1", "db:2": "1"}
+        day.behind = {"db:1": "2", "db:2": "1"}
         day.rest()
         day.trace.clear()
         return day

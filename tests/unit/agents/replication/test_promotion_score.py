@@ -77,7 +77,7 @@ def test_who_was_refused_is_not_asked_again_for_a_minute(refused: tuple[Replicat
 
 def test_a_refusal_ends_when_the_node_of_the_better_one_is_lost(refused: tuple[ReplicatedMariaDbAgent, Any]) -> None:
     agent, ctx = refused
-    assert score(agent, replace(ctx, peers=(replace(MASTER, lost=True), REPLICA))) == 1
+    assert score(agent, replace(ctx, peers=(replace(MASTER, lost=True), REPLICA))) == 2
 
 
 def test_a_refusal_ends_when_the_better_one_runs_no_more(
@@ -95,16 +95,16 @@ def test_who_has_given_way_is_reluctant_until_one_is_promoted(
     agent, ctx = refused
     pods.clear()
     without = replace(ctx, peers=(REPLICA,))
-    assert [score(agent, each) for each in (without, without, ctx, without)] == [1, 1, 100, 100]
+    assert [score(agent, each) for each in (without, without, ctx, without)] == [2, 2, 100, 100]
 
 
 @pytest.mark.parametrize(
     ("peers", "handover", "expected"),
     [
         ((MASTER, REPLICA), None, 100),
-        ((replace(MASTER, lost=True), REPLICA), None, 1),
+        ((replace(MASTER, lost=True), REPLICA), None, 2),
         ((REPLICA,), Handover(0, "", float("inf")), 100),
-        ((REPLICA,), Handover(0, "", 0.0), 1),
+        ((REPLICA,), Handover(0, "", 0.0), 2),
     ],
 )
 def test_so_is_the_replica_of_a_master_that_went_on_alone_and_has_not_handed_over(
@@ -115,6 +115,14 @@ def test_so_is_the_replica_of_a_master_that_went_on_alone_and_has_not_handed_ove
         replace(RECORD, alone="so", handover=handover),
     )
     assert ReplicatedMariaDbAgent()._score(ctx, record, State(fit=True)) == expected
+
+
+def test_it_still_gives_a_copy_to_a_master_that_has_lost_its_disk() -> None:
+    peers = tuple(
+        Peer(f"db:{n}", n, "n2", UNPROMOTED, pod_ip="10.0.0.1", attributes={f"master-db:{n}": str(n)}) for n in (1, 2)
+    )
+    donors = mariadb_replicated._donors(ActionContext("db", "n1", instance="db:0", peers=peers), RECORD)
+    assert [peer.score for peer in donors] == [2]
 
 
 def test_one_that_is_kept_out_can_be_promoted_by_order_alone() -> None:
