@@ -702,6 +702,8 @@ class ReplicatedMariaDbAgent(MariaDbAgent):
         """Whether another instance is to be promoted in this one's place: one that has since gone is no better."""
         with self._guard:
             refusal = self._refused.get(ctx.instance)
+            if refusal is not None and not ctx.meta.get("order_successor"):  # the next order is judged anew
+                refusal = self._refused[ctx.instance] = replace(refusal, by_order=False)
         if refusal is None or (self._accepted_by(ctx) and not refusal.by_order):
             return False
         is_promoted = any(peer.role == PROMOTED for peer in ctx.peers if peer.number == refusal.better)

@@ -166,6 +166,17 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
     assert agent._score(heir, SetRecord(), State()) == 2000, "also with nothing on record"
 
 
+def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = ReplicatedMariaDbAgent()
+    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True)))
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    monkeypatch.setattr(agent, "_is_up", lambda *_: True)
+    named = ActionContext("db", "n3", instance="db:2", peers=(MASTER,), meta=accepted_of("db:2"))
+    agent.promote(named)
+    score(agent, replace(named, meta={}))  # a monitor after that order
+    assert [score(agent, replace(named, instance=each)) for each in ("db:1", "db:2")] == [100, 100]
+
+
 def test_an_instance_on_the_node_that_an_order_names_gives_way(monkeypatch: pytest.MonkeyPatch) -> None:
     """It was asked again and again until the order's time was up."""
     agent = ReplicatedMariaDbAgent()
