@@ -8,7 +8,6 @@ export PATH := $(PATH):/usr/sbin:/sbin
 unexport PYTHONDONTWRITEBYTECODE
 
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
-ALONE = $(BIN)/pytest --last-failed --last-failed-no-failures none $(PYTEST_ARGS)
 
 .PHONY: help setup setup-tests demo test test-long test-newest lock lint unit docs deb screenshots manifests soak incidents clean
 
@@ -27,15 +26,12 @@ setup-tests:
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
-# What fails while the machine is busy with other tests is tried once more with the machine for itself, and both are shown.
 test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests (under 20 minutes on two cores)
-	@rm -rf .pytest_cache/v/cache/lastfailed
-	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || $(ALONE)
-	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || $(ALONE)
+	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS)
+	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS)
 
 test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
-	@rm -rf .pytest_cache/v/cache/lastfailed
-	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS) || $(ALONE)
+	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
 
 test-newest: ## the same with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1
