@@ -12,12 +12,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 PLACEHOLDER = "{instance}"
-NO_SUCCESSOR = "hamgr-no-successor"
-"""The controller's meta attribute of a replicated set whose role no replica could take over now: its master keeps that
-against mandatory colocations, unless what it has to be with is nowhere. They go on placing the replicas."""
-NO_SHUFFLE = "hamgr-no-shuffle"
-"""A meta attribute that hamgr gives to clones whose instances have disks of their own. Pacemaker 2.1.5 has instances
-change places so that the one with the best promotion score gets the preferred node, anew after each promotion."""
 RELUCTANT = 2
 """The promotion score of a replica that would be fit, had not another one got further; one that is behind has less."""
 

@@ -11,6 +11,7 @@ text that the configuration has, because rules may choose between several values
 
 from __future__ import annotations
 
+from hamgr.cib.directives import Directive
 from hamgr.cib.records import dataclass, field
 from hamgr.cib.scores import INFINITY
 
@@ -437,3 +438,4 @@ class Cib:
         "3.16.2"  # of the software that wrote it; before 3.0.13 fail counts were kept by resource only
     )
     execution_date: int | None = None  # seconds since the epoch: decide as of this time
+    directives: tuple[Directive, ...] = ()  # from hamgr's planner; no file has any

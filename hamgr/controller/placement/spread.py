@@ -3,7 +3,7 @@
 Instances with disks of their own belong on different nodes, or one crash takes several copies of the data. But while
 nodes are down, or an instance fails on its own, its disk may be the one with the most recent data, and has to be
 brought up beside another. So clone-node-max follows the nodes that can be used; when they are back, the instances part.
-Nor do they change places (see `NO_SHUFFLE`), or take the role in turns for a preference that cannot be met.
+Nor do they change places (see `SpreadReplicas`), or take the role in turns for a preference that cannot be met.
 """
 
 from __future__ import annotations
@@ -14,8 +14,9 @@ from datetime import datetime
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE, PLACEHOLDER, base_of, number_of
-from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, NvSet, Primitive, Resource, ResourceHistory
+from hamgr.cib.directives import SpreadReplicas, SuspendConstraint
+from hamgr.cib.instances import PLACEHOLDER, base_of, number_of
+from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, Primitive, Resource, ResourceHistory
 from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
@@ -25,8 +26,6 @@ from hamgr.controller.transition.ties import closing_circles
 from hamgr.controller.tree import attributes_of, is_unique, numbers, tree
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.unpack.status import read_options
-
-_CLOSED = "closed-nodes"  # the meta-attribute that keeps them for whoever spreads the same configuration again
 
 
 def spread(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
@@ -40,22 +39,25 @@ def spread(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
     usable = _usable(cib)
     barred = _barred(cib)
     void = closing_circles(cib, {part.id for clone in sets.values() for part in tree(clone)})
-    kept = (one for one in cib.constraints if one not in void) if void else cib.constraints
-    spread_sets = {name: _spread(clone, cib, usable, barred, rules) for name, clone in sets.items()}
+    directives = (
+        *(one for one in cib.directives if not isinstance(one, SpreadReplicas)),
+        *(SuspendConstraint(one.rsc, one.id, "colocation-cycle") for one in void),
+        *(_spread(clone, cib, usable, barred, rules) for clone in sets.values()),
+    )
     return replace(
         cib,
-        resources=tuple(spread_sets.get(top.id, top) for top in cib.resources),
-        constraints=(*kept, *(one for clone in sets.values() for one in _first_places(clone, cib))),
+        directives=tuple(dict.fromkeys(directives)),
+        constraints=(*cib.constraints, *(one for clone in sets.values() for one in _first_places(clone, cib))),
     )
 
 
 def _spread(
     clone: Clone, cib: Cib, usable: Collection[str], barred: Mapping[str, Collection[str]], rules: Sequence[NodeRule]
-) -> Clone:
-    names, ours = {part.id for part in tree(clone)}, f"{clone.id}-spread"
-    meta = [one for one in clone.meta if one.id != ours]  # it may have been spread for other nodes before
+) -> SpreadReplicas:
+    names, meta = {part.id for part in tree(clone)}, clone.meta
+    earlier = (one for one in cib.directives if isinstance(one, SpreadReplicas) and one.resource == clone.id)
     found = {rule.node for rule in rules if (rule.code, rule.resource) == (CLOSED, clone.id)}
-    found = found.union(*(dict(one.pairs).get(_CLOSED, "").split() for one in clone.meta if one.id == ours))
+    found = found.union(*(one.closed_nodes for one in earlier))
     closed = {node.name for node in cib.nodes if _is_in(node, "maintenance")}
     closed -= _hosts(cib, names) if closed else set()  # what is there stays, and nothing comes
     for resource, nodes in barred.items():
@@ -64,9 +66,7 @@ def _spread(
     places = len(set(usable) - closed - found) or 1
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
     most = max(-(-len(numbers(clone, cib)) // places), int(told) if told.isdigit() else 1)
-    pairs = [("clone-node-max", str(most)), (NO_SHUFFLE, "true")]
-    pairs += [(_CLOSED, " ".join(sorted(found)))] if found else []
-    return replace(clone, meta=(NvSet(tuple(pairs), ours, INFINITY), *meta))
+    return SpreadReplicas(clone.id, most, tuple(sorted(found)), "own-disks")
 
 
 def with_closed_nodes(

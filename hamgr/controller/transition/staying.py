@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from hamgr.cib import history
-from hamgr.cib.instances import NO_SUCCESSOR
-from hamgr.cib.model import Cib, Colocation, Location, NvSet
+from hamgr.cib.directives import KeepPrimary, SuspendConstraint
+from hamgr.cib.model import Cib, Colocation, Location
 from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.controller.tree import tree, whole_of
@@ -142,10 +142,12 @@ def _scored(cib: Cib, peers: Iterable[Peer], score: int) -> Cib:
 def _unbound(cib: Cib, master: Peer, *, wholly: bool = False) -> Cib:
     """Without the locations and colocations of a set's role, and the locations that drive its master from its node.
 
-    wholly: else mandatory colocations stay, as `NO_SUCCESSOR` has them.
+    wholly: else mandatory colocations stay, as `KeepPrimary` has them.
     """
     whole = whole_of(cib, master.instance)
-    ids = set() if whole is None else {part.id for part in tree(whole)}
+    if whole is None:
+        return cib
+    ids = {part.id for part in tree(whole)}
 
     def binds(one: object) -> bool:
         if isinstance(one, Colocation):
@@ -154,6 +156,5 @@ def _unbound(cib: Cib, master: Peer, *, wholly: bool = False) -> Cib:
             return one.rsc in ids and (one.role == PROMOTED or (one.node == master.node and one.score < 0))
         return False
 
-    marked = NvSet(((NO_SUCCESSOR, "true"),), NO_SUCCESSOR, INFINITY)
-    resources = tuple(replace(top, meta=(marked, *top.meta)) if top is whole else top for top in cib.resources)
-    return replace(cib, resources=resources, constraints=tuple(one for one in cib.constraints if not binds(one)))
+    suspended = (SuspendConstraint(whole.id, one.id, "no-successor") for one in cib.constraints if binds(one))
+    return replace(cib, directives=(*cib.directives, KeepPrimary(whole.id, "no-successor"), *suspended))

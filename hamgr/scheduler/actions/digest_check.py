@@ -26,6 +26,8 @@ def needs_remote_name(rsc: Resource) -> bool:
 
 def compare(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> int:
     """Whether an operation would be run with the parameters with which it was."""
+    if (rsc.id, node.name) in work.directives.deferred_restarts:
+        return MATCH
     params = dict(operations.op_params(work, config := operations.find_op(rsc, op.operation, op.interval_ms), node))
     extra = bool(params)
     for name, value in attributes.params(work, rsc, node).items():

@@ -41,6 +41,8 @@ MANDATORY, OPTIONAL_KIND, SERIALIZE = range(3)
 def unpack(work: WorkingSet) -> None:
     """Make the runtime constraints, in document order."""
     for constraint in work.cib.constraints:
+        if constraint.id in work.directives.suspended_constraints:
+            continue
         if constraint.lifetime is not None and not rules.holds(constraint.lifetime, rules.Context(now=work.now)):
             continue
         if isinstance(constraint, model.Location):

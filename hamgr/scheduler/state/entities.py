@@ -266,6 +266,10 @@ class Resource:
             rsc = rsc.parent
         return rsc
 
+    def is_replicated_set(self) -> bool:
+        """Whether it is a clone under the directive `SpreadReplicas`."""
+        return self.clone is not None and self.clone.replicated
+
     def is_clone(self) -> bool:
         return self.variant == Variant.CLONE
 
@@ -342,6 +346,7 @@ class CloneData:
         "ordered",
         "promoted_max",
         "promoted_node_max",
+        "replicated",
         "total",
     )
 
@@ -351,6 +356,7 @@ class CloneData:
         self.clone_node_max = 1
         self.promoted_max = 0
         self.promoted_node_max = 0
+        self.replicated = False
         self.ordered = False
         self.total = 0
         self.merged_promotion = False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hamgr.scheduler.state.directives import Directives
 from hamgr.scheduler.state.entities import Action, Node, Resource
 from hamgr.scheduler.transition import Reason
 
@@ -24,6 +25,7 @@ class WorkingSet:
         self, cib: model.Cib, now: int, options: ClusterOptions, variants: Mapping[int, VariantMethods] | None = None
     ) -> None:
         self.cib = cib
+        self.directives = Directives(cib.directives)
         self.variants = variants or {}  # what the kinds of resources do each in their own way; unpacking needs none
         self.now = now  # seconds since the epoch
         self.options = options

@@ -176,6 +176,8 @@ def _clone(work: WorkingSet, rsc: Resource, config: model.Clone) -> None:
         rsc.meta["promotable"] = "true"
     data.clone_max = _instance_count(meta, ("clone-max",), max(1, len(work.nodes)))
     data.clone_node_max = _instance_count(meta, ("clone-node-max",), 1)
+    if per_node := work.directives.replicas_per_node.get(rsc.id):
+        data.replicated, data.clone_node_max = True, per_node
     if not rsc.settings.unique:
         data.clone_node_max = min(data.clone_node_max, 1)
     if rsc.settings.unique and _forced_anonymous(rsc):

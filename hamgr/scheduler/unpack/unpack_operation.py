@@ -285,6 +285,8 @@ def _failed(work: WorkingSet, unpacked: UnpackedOperations, op: OpRecord, rc: in
     if not node.shutdown or node.online:
         work.failed.append((rsc, node, op))
     strategy, fail_role = _on_fail_of(work, rsc, op)
+    if strategy == OnFail.FENCE and (rsc.history_id, node.name) in work.directives.block_on_failure:
+        strategy = OnFail.BLOCK
     unpacked.on_fail = max(unpacked.on_fail, strategy)
     task = op.operation
     if task == "stop":

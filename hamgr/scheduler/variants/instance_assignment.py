@@ -5,8 +5,7 @@ What `clones`, `bundles` and `promotion` have in common, of "Clones" and "Bundle
 
 from __future__ import annotations
 
-from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE, RELUCTANT
+from hamgr.cib.instances import RELUCTANT
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
 from hamgr.scheduler.state import parts
@@ -95,7 +94,7 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
     available = sum(1 for node in rsc.allowed if node.is_available())
     optimal = max(1, maximum // available) if available else 1
     driven_off: list[Resource] = []
-    if is_true(rsc.meta.get(NO_SHUFFLE)):
+    if rsc.is_replicated_set():
         _keep_places(work, rsc, children, counts, min(optimal, per_host), maximum < available, per_host)
         # They get the places that are left: two that have one between them would take it from each other for ever.
         driven_off = [child for child in children if child.running_on and not _is_allowed(child, child.running_on[0])]
@@ -222,7 +221,7 @@ def _assign_instance(
     backup = dict(child.allowed)
     chosen = work.variants[child.variant].assign(work, child, preferred)
     # Pacemaker leaves a group where it has gone then, and does not count it there.
-    if chosen is not None and preferred not in (None, chosen) and not is_true(clone.meta.get(NO_SHUFFLE)):
+    if chosen is not None and preferred not in (None, chosen) and not clone.is_replicated_set():
         if child.variant == Variant.PRIMITIVE:
             child.allowed = backup
             assignment.unassign(work, child)
@@ -235,20 +234,20 @@ def _assign_instance(
 def is_preference(clone: Resource, constraint: Colocation) -> bool:
     """Whether a colocation has a finite score, and the clone is a replicated set: for that it moves no disk that is in
     use unless it is about the instances themselves, and never goes without a master."""
-    return abs(constraint.score) < INFINITY and is_true(clone.meta.get(NO_SHUFFLE))
+    return abs(constraint.score) < INFINITY and clone.is_replicated_set()
 
 
 def draws_the_role(clone: Resource, constraint: Colocation) -> bool:
     """Whether a dependent has a say in the clone's own scores, which rank instances for promotion. Of a replicated set
     only one that has to be with the master: with Pacemaker, what is unmanaged beside a replica has that promoted."""
-    if not is_true(clone.meta.get(NO_SHUFFLE)):
+    if not clone.is_replicated_set():
         return True
     return constraint.primary_role == PROMOTED and not is_preference(clone, constraint)
 
 
 def binding_the_role(clone: Resource) -> list[Colocation]:
     """The mandatory colocations of a replicated set's role, with what has been assigned."""
-    if not is_true(clone.meta.get(NO_SHUFFLE)):
+    if not clone.is_replicated_set():
         return []
     of_role = (each for each in colocation_scores.with_primaries(clone) if each.dependent_role == PROMOTED)
     return [each for each in of_role if abs(each.score) >= INFINITY and not each.primary.placing.provisional]
@@ -335,7 +334,7 @@ def _draw_to_the_role(work: WorkingSet, child: Resource, nodes: list[Node]) -> N
 
 def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
-    stays = is_true(clone.meta.get(NO_SHUFFLE)) and _is_whole(child) and _place_of(child) is not None
+    stays = clone.is_replicated_set() and _is_whole(child) and _place_of(child) is not None
     for constraint in colocation_scores.with_primaries(clone):
         if stays and constraint.dependent_role == PROMOTED == parts.current_role(child):
             continue  # the role goes first

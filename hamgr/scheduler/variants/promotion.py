@@ -6,8 +6,6 @@ Implements "Promotable clones" and "Promotion scores" of Pacemaker Explained.
 from __future__ import annotations
 
 from hamgr.cib import scores
-from hamgr.cib.booleans import is_true
-from hamgr.cib.instances import NO_SHUFFLE, NO_SUCCESSOR
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import notifications, orderings, resource_actions
 from hamgr.scheduler.placement import colocation_scores
@@ -52,13 +50,15 @@ def _score_applies(rsc: Resource, node: Node) -> bool:
     return node in rsc.known_on or node in rsc.running_on
 
 
-def promotion_score(rsc: Resource, node: Node) -> int | None:
+def promotion_score(work: WorkingSet, rsc: Resource, node: Node) -> int | None:
     """An instance's promotion score on a node; None when nobody has set one."""
     if rsc.children:
-        found = [s for child in rsc.children if (s := promotion_score(child, node)) is not None]
+        found = [s for child in rsc.children if (s := promotion_score(work, child, node)) is not None]
         return sum(found) if found else None
     if rsc.allowed.get(node, -1) < 0 or not _score_applies(rsc, node):
         return None
+    if (rsc.id, node.name) in work.directives.forbidden_promotions:
+        return -INFINITY
     attributes = _attributes(rsc, node)
     text = attributes.get(f"master-{rsc.clone_name or rsc.id}")
     if text is None and not rsc.settings.unique:
@@ -85,7 +85,7 @@ def add_scores(work: WorkingSet, clone: Resource) -> None:
         for node in child.allowed:
             if not node.is_available():
                 continue
-            score = promotion_score(child, node) or 0
+            score = promotion_score(work, child, node) or 0
             if score > 0:
                 child.allowed[node] = scores.add(child.allowed[node], score)
                 if work.explain:
@@ -134,7 +134,7 @@ def _keeps_role(clone: Resource, child: Resource) -> bool:
     Pacemaker goes by its group, which is managed: it promotes another one beside it, and has this one monitored as
     unpromoted.
     """
-    return is_true(clone.meta.get(NO_SHUFFLE)) and any(
+    return clone.is_replicated_set() and any(
         not leaf.managed and not leaf.blocked and leaf.role == PROMOTED and _is_wanted(leaf) for leaf in child.leaves()
     )
 
@@ -161,14 +161,14 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
         return
     role = parts.next_role(child)
     if role in (STARTED, UNKNOWN):
-        score = promotion_score(child, node)
+        score = promotion_score(work, child, node)
         child.priority = -1 if score is None else score
         if work.explain and child.priority < 0:
             work.because("no-promotion-score", child, node)
     elif role in (UNPROMOTED, STOPPED):
         child.priority = -INFINITY
     # With Pacemaker any preference stands in for a promotion score. Of a replicated set only an order does.
-    is_offered = child.priority >= 0 or not is_true(clone.meta.get(NO_SHUFFLE))
+    is_offered = child.priority >= 0 or not clone.is_replicated_set()
     for location in (*child.placing.locations, *clone.placing.locations):
         if location.role == PROMOTED:
             for other, score in location.nodes:
@@ -193,8 +193,8 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
 
 
 def _awaits_successor(work: WorkingSet, clone: Resource, child: Resource, constraint: Colocation) -> bool:
-    """See `NO_SUCCESSOR`."""
-    if not is_true(clone.meta.get(NO_SUCCESSOR)) or parts.current_role(child) != PROMOTED:
+    """See the directive `KeepPrimary`."""
+    if clone.id not in work.directives.kept_primaries or parts.current_role(child) != PROMOTED:
         return False
     return constraint.score < 0 or any(instance_assignment.meets(node, constraint) for node in work.nodes)
 
@@ -210,7 +210,7 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
             continue
         if instance_assignment.is_preference(clone, constraint):
             _add_bonus(clone, constraint)
-        elif not is_true(clone.meta.get(NO_SHUFFLE)):
+        elif not clone.is_replicated_set():
             _follow_primary(work, clone, constraint, placed)
     for constraint in colocation_scores.with_dependents(clone):
         has_a_say = constraint.primary_role == PROMOTED and instance_assignment.draws_the_role(clone, constraint)

@@ -149,8 +149,8 @@ def most(up: tuple[str, ...], *barred: tuple[str, str]) -> str:
     states = tuple(history.member_up(NodeState(name)) for name in up)
     added = tuple(Location(f"no-{rsc}-{node}", rsc, node=node, score=-INFINITY) for rsc, node in barred)
     found = spread(replace(CIB, node_states=states, constraints=(*CIB.constraints, *added)))
-    clone = next(top for top in found.resources if top.id == "set")
-    return dict(clone.meta[0].pairs)["clone-node-max"]
+    (directive,) = found.directives
+    return str(directive.per_node)
 
 
 def test_instances_share_a_node_only_while_there_are_too_few() -> None:

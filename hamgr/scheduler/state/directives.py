@@ -1,0 +1,17 @@
+"""The planner's directives, indexed for look-up during a scheduler run."""
+
+from __future__ import annotations
+
+from hamgr.cib import directives as kinds
+
+
+class Directives:
+    """Sets of (instance, node), of clone ids and of constraint ids."""
+
+    def __init__(self, given: tuple[kinds.Directive, ...]) -> None:
+        self.block_on_failure = {(d.resource, d.node) for d in given if isinstance(d, kinds.BlockOnFailure)}
+        self.deferred_restarts = {(d.resource, d.node) for d in given if isinstance(d, kinds.DeferRestart)}
+        self.forbidden_promotions = {(d.resource, d.node) for d in given if isinstance(d, kinds.ForbidPromotion)}
+        self.kept_primaries = {d.resource for d in given if isinstance(d, kinds.KeepPrimary)}
+        self.suspended_constraints = {d.constraint for d in given if isinstance(d, kinds.SuspendConstraint)}
+        self.replicas_per_node = {d.resource: d.per_node for d in given if isinstance(d, kinds.SpreadReplicas)}
