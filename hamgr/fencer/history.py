@@ -12,6 +12,7 @@ from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, NotOurs, Outcome
 from hamgr.store import Deposed, Leadership, Snapshot, Store
+from hamgr.store.retention import choose_evictions
 
 FENCES = "fences/"
 KEPT = 100
@@ -80,8 +81,8 @@ class EtcdRecords:
 
 
 def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
-    """The ids of the oldest ended fences beyond `keep`, or fewer where they are about many disks; `ended` is oldest
-    first.
+    """The ids of the ended fences beyond `keep`, or beyond fewer where they are about many disks. Repeats go first,
+    then the oldest; `ended` is oldest first.
 
     The last successful fence of each node stays whatever its age: by it one tells whether the node is back. Nor
     do disks push out that a node was switched off lately: the guard against a loop of fences counts these.
@@ -89,13 +90,15 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
     disks = accumulate(len(record.volumes) for record in reversed(ended))
     small = max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks))
     last = {record.target.node: record.id for record in ended if record.fenced_whole_node}
+    causes = {record.id: (record.target.node, record.outcome, record.failed_resources) for record in ended}
+    too_many, too_large = set(choose_evictions(causes, keep)), set(choose_evictions(causes, small))
 
-    def stays(record: FenceRecord, later: int) -> bool:
+    def stays(record: FenceRecord) -> bool:
         is_switched = record.fenced_whole_node and spec_of(record).proves_node_off
         counts = is_switched and ended[-1].started_at - record.started_at < _COUNTED_S
-        return record.id in last.values() or (later < keep and (later < small or counts))
+        return record.id in last.values() or (record.id not in too_many and (record.id not in too_large or counts))
 
-    return [record.id for at, record in enumerate(ended, 1) if not stays(record, len(ended) - at)]
+    return [record.id for record in ended if not stays(record)]
 
 
 def records_of(snapshot: Snapshot, unusable: dict[str, str] | None = None) -> list[FenceRecord]:

@@ -217,6 +217,11 @@ class FenceRecord:
         """Whether it has succeeded, and was of the node as a whole."""
         return self.outcome is Outcome.SUCCEEDED and self.target.pods is None
 
+    @property
+    def failed_resources(self) -> tuple[str, ...]:
+        """The resources whose failure got a live node fenced; empty for a lost node or an operator's request."""
+        return tuple(str(self.reason.data.get("failed", "")).split())
+
     def covers_boot(self, boot_id: str) -> bool:
         """Whether this boot is over because of the fence: it is the fenced one, or an earlier one. Boot ids never come
         again.

@@ -6,11 +6,13 @@ import re
 import threading
 
 from hamgr.store.leadership import Leadership
+from hamgr.store.retention import choose_evictions
 from hamgr.store.store import Store
 from hamgr.store.values import Json
 
 EVENTS = "events/"
 _DIGITS = re.compile(r"0[0-9]{11}")  # a leader writes no larger ones in a thousand years
+_FIGURES = re.compile(r"\b[0-9][0-9a-f.-]*\b")  # counters, durations and ids; not the 1 in n1
 DEFAULT_KEEP = 1000
 
 
@@ -23,10 +25,12 @@ class EventLog:
         self._leadership = leadership
         self._keep = keep
         self._lock = threading.Lock()
-        self._next: int | None = None
+        self._next = 0  # 0 until the log has been read
+        self._causes: dict[int, str] = {}  # of the entries that are kept, oldest first
+        self._transition = ""  # the cause of the newest transition
 
     def append(self, *events: Json) -> None:
-        """Write events, dropping the oldest beyond `keep`. Raises Deposed, StoreUnavailable."""
+        """Write events, dropping repeats and then the oldest beyond `keep`. Raises Deposed, StoreUnavailable."""
         puts, deletes = self.stage(*events)
         self._leadership.fenced_txn(puts=puts, deletes=deletes)
 
@@ -36,21 +40,38 @@ class EventLog:
         Numbers that are staged and never written leave gaps, which is fine.
         """
         with self._lock:
-            if self._next is None:
-                numbered = read_events(self._store)
-                self._next = numbered[-1][0] + 1 if numbered else 1
-            first = self._next
-            self._next += len(events)
-        numbers = range(first, first + len(events))
-        puts = {_key(number): event for number, event in zip(numbers, events, strict=True)}
-        return puts, [_key(number - self._keep) for number in numbers if number > self._keep]
+            if not self._next:
+                self._load()
+            numbered = dict(enumerate(events, self._next))
+            for number, event in numbered.items():
+                self._index(number, event)
+            # One more than was added shrinks an oversized log without exceeding etcd's limit for a transaction.
+            evicted = choose_evictions(self._causes, self._keep)[: len(events) + 1]
+            for number in evicted:
+                del self._causes[number]
+        puts = {_key(number): event for number, event in numbered.items() if number not in evicted}
+        return puts, [_key(number) for number in evicted]
 
     def take_over(self) -> list[Json]:
         """To be called on winning leadership: what is kept, oldest first. Raises StoreUnavailable."""
-        numbered = read_events(self._store)
         with self._lock:
-            self._next = numbered[-1][0] + 1 if numbered else 1
+            return self._load()
+
+    def _load(self) -> list[Json]:
+        numbered = read_events(self._store)
+        self._next, self._causes = 1, {}
+        for number, event in numbered:
+            self._index(number, event)
         return [event for _, event in numbered]
+
+    def _index(self, number: int, event: Json) -> None:
+        """Note an event's cause: its text without figures, within the transition that it belongs to."""
+        fields = event if isinstance(event, dict) else {}
+        text = _FIGURES.sub("", str(fields.get("text", "")))
+        if fields.get("code") == "transition":
+            self._transition = text
+        self._causes[number] = f"{self._transition}/{fields.get('resource', '')}/{text}"
+        self._next = number + 1
 
 
 def read_events(store: Store) -> list[tuple[int, Json]]:

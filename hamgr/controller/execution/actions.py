@@ -16,6 +16,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent
 from hamgr.clusterfile.agents import capabilities_of
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
+from hamgr.controller.fencing.containment import find_failures
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
@@ -48,7 +49,9 @@ class TransitionActions:
         """Put an action on record, so that the next leader knows to look. None: with that it is done, and confirmed."""
         match action.kind, action.task:
             case "crm", "stonith":
-                why = reason("scheduler", why=action.reason or run.why)
+                failed = {base_of(entry.id) for entry, _ in find_failures(self._cluster_state.state(action.node))}
+                cause = {"failed": " ".join(sorted(failed))} if failed else {}
+                why = reason("scheduler", why=action.reason or run.why, **cause)
                 delay_s = priority_delay_s(self._cluster.cib(), action.node, int(self._now()))
                 return FenceNode(run.key_of(action), action.node, why, delay_s)
             case "rsc", "cancel":

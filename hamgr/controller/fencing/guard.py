@@ -43,6 +43,8 @@ class FenceGuard:
             interval_s=parse_ms(file.fencing.max_fences_interval) / 1000,
             loop_interval_s=parse_ms(file.fencing.fence_loop_interval) / 1000,
         )
+        if self._cluster_state.membership(node) is MembershipState.LOST:  # a broken resource must not delay a failover
+            past = (record for record in past if not (record.failed_resources and record.fenced_whole_node))
         view = GuardView(
             node,
             *self._staleness_s(),

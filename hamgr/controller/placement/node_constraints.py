@@ -14,6 +14,7 @@ from datetime import datetime
 from typing import Any
 
 from hamgr.cib import history
+from hamgr.cib.directives import BlockOnFailure
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
@@ -36,6 +37,7 @@ NO_DRIVER = "no-driver"
 NO_KUBELET = "no-kubelet"
 BEING_FENCED = "being-fenced"
 CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
+NO_FENCE = "no-fence"  # no ban: a failure there blocks the resource and does not fence the node
 _KEPT_OFF = (CORDONED, TAINTED, ABSENT)
 _LAST_RESORT = (NO_DRIVER, NO_KUBELET, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
@@ -83,7 +85,7 @@ def located(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
     added = [
         Location(one.id, one.resource, node=one.node, score=-INFINITY)
         for rule in rules
-        if rule.resource in leaves and rule.code != CLOSED
+        if rule.resource in leaves and rule.code not in (CLOSED, NO_FENCE)
         for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
         if not _is_exempt(one, states.get(one.node), leaves[one.resource])
     ]
@@ -91,7 +93,10 @@ def located(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
         if isinstance(top, Clone) and is_unique(top):
             cordoned = {rule.node for rule in rules if rule.code == CORDONED and rule.resource == top.id}
             added += _promoted_elsewhere(top, cordoned, cib.node_states)
-    return replace(cib, constraints=(*cib.constraints, *added)) if added else cib
+    blocks = [BlockOnFailure(rule.resource, rule.node, rule.code) for rule in rules if rule.code == NO_FENCE]
+    if not added and not blocks:
+        return cib
+    return replace(cib, constraints=(*cib.constraints, *added), directives=(*cib.directives, *blocks))
 
 
 def _promoted_elsewhere(clone: Clone, cordoned: Collection[str], states: Sequence[NodeState]) -> list[Location]:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from hamgr.cib.durations import parse_ms
 from hamgr.controller.apart import Ask
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
+from hamgr.controller.fencing.containment import find_backed_off, find_unfenceable_failures
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
@@ -44,6 +46,7 @@ class StartRules:
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
         self._drivers: object = None
         self._no_kubelet: set[str] = set()
+        self._backed_off: dict[str, str] = {}
 
     def look_at_nodes(self) -> None:
         """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
@@ -65,6 +68,14 @@ class StartRules:
                 how = "does not work" if node in no_kubelet else "works again"
                 self._transitions.reschedule(f"the kubelet of {node} {how}")
         self._no_kubelet = no_kubelet
+        self._update_back_off()
+
+    def _update_back_off(self) -> None:
+        assert self._cluster.file is not None
+        interval_s = parse_ms(self._cluster.file.fencing.fence_loop_interval) / 1000
+        before, self._backed_off = self._backed_off, find_backed_off(self._fences.records, self._now(), interval_s)
+        for resource in sorted(before.keys() - self._backed_off.keys()):
+            self._transitions.ask_again(f"the pause between fences for {resource} is over")
 
     def settle(self, ask: Ask) -> None:
         """Put on record where resources are not started for the time being. Raises what `ask` raises."""
@@ -74,7 +85,11 @@ class StartRules:
         kept_off += kubelet_rules(cib, self._without_kubelet())
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
-        rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
+        unfenced = [state for state in cib.node_states if state.name not in fenced]
+        blocked = find_unfenceable_failures(
+            unfenced, self._cluster.configured, self._cluster.agents, self._fences.config, self._backed_off
+        )
+        rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off, *blocked)
         now, before = int(self._now()), self._cluster_state.rules
         self._cluster_state.set_rules(with_closed_nodes(cib, while_another_can(cib, rules, ask), before, now, ask))
 

@@ -21,7 +21,7 @@ from hamgr.controller.leader import Leader
 from hamgr.controller.memo import Memo
 from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import CLOSED, NO_DRIVER, SHARED, WAITS
+from hamgr.controller.placement.node_constraints import CLOSED, NO_DRIVER, NO_FENCE, SHARED, WAITS
 from hamgr.controller.status.draft import Draft, time_text
 from hamgr.controller.status.health import assess
 from hamgr.controller.status.insight import Insight
@@ -218,6 +218,7 @@ class Reporter:
             unwarmed=self._standbys(),
             not_parked=self._not_parked(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
+            not_fenced={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == NO_FENCE},
             refused=self._refusals.promotions,
             constraints=() if cib is None else cib.constraints,
             unprobed=frozenset(entry.id for entry in entries if history.is_unprobed(entry)),
@@ -412,8 +413,8 @@ class Reporter:
         """What is not started for the time being, or not on some node."""
         nodes: dict[str, list[str]] = {}
         for rule in self._cluster_state.rules:
-            if rule.code in (SHARED, NO_DRIVER, CLOSED):
-                continue  # `Disks.findings` tells of the first, a standby there of the next; the last bars nothing
+            if rule.code in (SHARED, NO_DRIVER, CLOSED, NO_FENCE):
+                continue  # the first two have findings of their own, and the last two ban no node
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)

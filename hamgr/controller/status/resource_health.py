@@ -194,10 +194,11 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
 def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     where = ", ".join(leaf.nodes)
     if leaf.blocked:
-        text = (
-            f"{leaf.id} on {where} is blocked: hamgr dares nothing about it; Failed Resource Actions says what failed"
-        )
-        yield Finding("resource-blocked", f"{text}; mend it, then `hamgr cleanup {leaf.id}`", CRITICAL, leaf.id, where)
+        cause = insight.not_fenced.get(leaf.id) or insight.not_fenced.get(base_of(leaf.id))
+        text = f"{leaf.id} on {where} is blocked after a failure (see Failed Resource Actions)"
+        text += f"; no node is fenced because {cause}" if cause else ""
+        text += f"; fix the cause, then run `hamgr cleanup {leaf.id}`"
+        yield Finding("resource-blocked", text, CRITICAL, leaf.id, where)
     elif leaf.failed:
         left = "it is being recovered" if leaf.managed else _why_left_failed(leaf, doc)
         found = Finding("resource-failed", f"{leaf.id} has failed on {where}: {left}", CRITICAL, leaf.id, where)

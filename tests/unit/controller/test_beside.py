@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from fixtures.leader_world import World, cluster_file
+from fixtures.leader_world import POWER_FENCING, World, cluster_file
 
 from hamgr.cib.model import Agent, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.controller.transition.beside import Busy, beside, busy_with
@@ -91,7 +91,7 @@ def test_a_fence_waits_for_no_operation() -> None:
 
 def test_what_has_waited_for_the_fence_of_a_live_node_goes_on_after_it() -> None:
     """The scheduler was asked anew during the fence, and the node stays away."""
-    world, node = World.serving(SINGLE)
+    world, node = World.serving(SINGLE + POWER_FENCING)
     world.rejoin.unclean.add(node)
     (monitor,) = [op for op in world.executor.monitors.values() if op.name == "db"]
     world.report(monitor, 7)

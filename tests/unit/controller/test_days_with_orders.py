@@ -17,7 +17,7 @@ from typing import NamedTuple
 import pytest
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
-from fixtures.leader_world import NODES, World
+from fixtures.leader_world import NODES, POWER_FENCING, World
 from fixtures.long import long_after
 
 from hamgr.cib.instances import base_of
@@ -73,7 +73,7 @@ class OrderedDay(SetDay):
         self.reached: set[tuple[str, str, str]] = set()  # task, instance and node of what has ended and is not undone
         self.failing: set[tuple[str, str]] = set()  # task and primitive: the next of these fails
         self.coming_up: set[tuple[str, str]] = set()  # whose start went on when its leader was gone
-        super().__init__(text)
+        super().__init__(text + POWER_FENCING)
 
     def happen_or_not(self, op: Op) -> None:
         if op.task == "start" and self.chance is not None and self.chance.random() < 0.3:

@@ -294,7 +294,7 @@ def test_the_oldest_fences_are_forgotten_but_none_that_is_under_way_or_a_nodes_l
     for record in others:
         fences.note(record)
     kept = [record.id for record in reversed(fences.records)]
-    assert kept == [under_way.id, last.id, *(record.id for record in others[2:])]
+    assert kept == [under_way.id, last.id, *(record.id for record in others[3:])]
 
 
 @pytest.mark.parametrize(("disks", "kept"), [(1, 100), (10, 50), (50, 20)])
@@ -316,7 +316,7 @@ def test_they_do_not_push_out_how_often_a_node_was_switched_off_lately() -> None
     failed = [ended(new_record(Target("n1"), WHY, "root", (VOLUME,)), Outcome.FAILED) for _ in range(30)]
     for record in (*offs, *failed):
         fences.note(replace(record, volumes=volumes))
-    assert {record.id for record in fences.records} == {record.id for record in (*offs[1:], *failed[-20:])}
+    assert {record.id for record in fences.records} == {record.id for record in (*offs, *failed[-16:])}
 
 
 # --- devices -------------------------------------------------------------------------------------------------------
