@@ -1,10 +1,10 @@
-# hamgr in a container, for config/chart: podman build -t REPOSITORY/hamgr:0.1.0 .
+# hamgr in a container, for config/chart: podman build -t REPOSITORY/hamgr:TAG .
 # To fence by level `node` from it: --build-arg AGENTS=fence-agents (Debian's; docs/fencing.md says how devices get their secrets).
 ARG PYTHON=python:3.12-slim-bookworm
 
 FROM ${PYTHON} AS build
 WORKDIR /src
-COPY pyproject.toml requirements.lock README.md LICENSE ./
+COPY setup.py pyproject.toml requirements.lock README.md LICENSE ./
 COPY hamgr hamgr
 COPY agents agents
 COPY sandbox sandbox

@@ -22,7 +22,7 @@ demo: setup ## MariaDB on a ReadWriteOnce volume survives eight faults, with the
 
 # What tests alone want: Debian's fence agents, etcd's own command line, a browser, a systemd in a container.
 setup-tests:
-	@tools/setup etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
+	@tools/setup git:git etcdctl:etcd-client chromium:chromium fence_dummy:fence-agents systemd-nspawn:systemd-container dh:debhelper dh_virtualenv:dh-virtualenv systemd-analyze:systemd openssl:openssl
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.

@@ -1,3 +1,8 @@
 """hamgr: a high-availability cluster manager. It decides as Pacemaker does and has Kubernetes as its resource layer."""
 
-__version__ = "0.1.0"
+try:
+    from hamgr._version import VERSION
+except ImportError:  # a checkout that was never built or installed
+    VERSION = "0+unknown"
+
+__version__: str = VERSION

@@ -59,7 +59,7 @@ def overrides(ctx: click.Context, remove_orphaned: bool, remove: tuple[str, ...]
     if output != TEXT:
         click.echo(as_document([asdict(one) for one in found], output))
         return Exit.OK
-    rows = [(one.what, one.by or "-", day_and_time(one.at)[:19], _end(one), one.undo) for one in found]
+    rows = [(one.what, one.by or "-", day_and_time(one.at or "unknown")[:19], _end(one), one.undo) for one in found]
     click.echo(table(rows, ("ORDERED", "BY", "AT", "UNTIL", "UNDO")) or "nothing is ordered beside the cluster file")
     if any(one.orphaned for one in found):
         click.echo("ORPHANED ones have no effect: hamgr overrides --remove-orphaned", err=True)

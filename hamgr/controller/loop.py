@@ -27,6 +27,7 @@ from hamgr.kube.errors import KubeError
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Kind, Obj
 from hamgr.store.errors import Deposed, StoreUnavailable
+from hamgr.store.format import UnsupportedFormat, check_format
 from hamgr.store.leadership import DEFAULT_TTL_S, RENEWALS_PER_TTL, Leadership
 from hamgr.store.membership import HOSTS, MEMBERS, members_of
 from hamgr.store.watch import Watch
@@ -102,6 +103,8 @@ class Controller:
                     log.warning("etcd_unavailable", error=str(error))
                     self._step_down(hand_over=True)  # what a round had begun is done again from what is recorded
                     stop.wait(_TICK_S)
+                except UnsupportedFormat:
+                    raise
                 except Exception:  # one odd event must not end the daemon; state is rebuilt from etcd
                     log.exception("round_failed")
                     self._step_down(hand_over=True)
@@ -318,6 +321,7 @@ class Controller:
             if self._busy_at < self._offered_at + 2 * _GIVES_WAY_S:
                 self._stays_until = self._busy_at + _STAYS_S
             try:
+                check_format(self._deps.store)  # a newer leader may have migrated it since this daemon started
                 records = EtcdRecords(self._deps.store, self._leadership)
                 fences = records.load()
                 if self._gives_way(fences):

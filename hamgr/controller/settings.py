@@ -30,3 +30,4 @@ class ControllerSettings:
     workers: int = 32
     namespace: str = "hamgr-system"
     config_map: str = ""
+    recheck_s: float = 0.0  # an upper limit for cluster-recheck-interval; 0: none

@@ -46,7 +46,8 @@ def serve(listen: str, registry: CollectorRegistry, signs: Signs) -> Callable[[]
             elif path == "/readyz":
                 self._state(why_unready(signs))
             elif path in ("/", "/metrics"):
-                encode, kind = choose_encoder(self.headers.get("Accept") or "")
+                # Not OpenMetrics: there, hamgr_fences and hamgr_fences_total would be one family with two types.
+                encode, kind = choose_encoder("text/plain")
                 self._say(HTTPStatus.OK, kind, encode(registry))
             else:
                 self._say(HTTPStatus.NOT_FOUND, "text/plain", b"there are /metrics, /healthz and /readyz\n")

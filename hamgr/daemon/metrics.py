@@ -82,6 +82,10 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
         failed.add_metric([resource.id], float(resource.failed or resource.blocked))
     yield running
     yield failed
+    fences = GaugeMetricFamily("hamgr_fences", "Fences in the history that is kept.", labels=["outcome"])
+    for outcome in ("succeeded", "failed", "pending", "superseded"):
+        fences.add_metric([outcome], float(sum(fence.outcome == outcome for fence in document.fencing)))
+    yield fences
     pending = sum(fence.outcome == "pending" for fence in document.fencing)
     yield _gauge("hamgr_fences_pending", "Fences that are under way.", float(pending))
 

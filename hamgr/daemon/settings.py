@@ -143,6 +143,8 @@ class TimesSection(DaemonSection):
     """A leader that cannot see the API server for so long hands over."""
     witness: Duration = "5s"
     """A silent node whose master still sends to a replica is given so long before it is lost."""
+    recheck: Duration | None = None
+    """Deprecated: set `cluster-recheck-interval` in the cluster file. The shorter of the two applies."""
 
 
 def _mode(value: object) -> object:
@@ -257,6 +259,13 @@ def load_settings(path: Path) -> Settings:
         raise SettingsError(f"{path} is not UTF-8 text") from None
     except ConfigError as error:
         raise SettingsError(str(error)) from None
+
+
+def list_deprecations(settings: Settings) -> list[str]:
+    """Return a warning for each deprecated setting in use."""
+    if settings.times.recheck is None:
+        return []
+    return ["times.recheck is deprecated: set the option cluster-recheck-interval in the cluster file instead"]
 
 
 def store_config(settings: Settings, base: Path) -> StoreConfig:

@@ -62,6 +62,7 @@ from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import volume_of
 from hamgr.store.drill import END_PROCESSES
 from hamgr.store.errors import StoreError
+from hamgr.store.format import stamp_format
 from hamgr.store.leadership import Token
 from hamgr.store.membership import MEMBERS, PROMISES, MemberInfo, Promise
 from hamgr.store.recent_logs import LOG_SINCE, pack
@@ -127,6 +128,7 @@ def _build(
     store = Store(store_config(settings, base), on_answer=ignore if measures is None else measures.etcd_answered)
     undo.append(store.close)
     store.check()
+    stamp_format(store)
     sight = _open_kubernetes(settings, base, measures, undo) if settings.kubernetes.enabled else None
 
     if sight is not None:
@@ -358,6 +360,7 @@ def _controller_settings(settings: Settings) -> ControllerSettings:
         join_wait_s=seconds(times.join_wait),
         api_stale_s=seconds(times.api_stale),
         witness_s=seconds(times.witness),
+        recheck_s=0.0 if times.recheck is None else seconds(times.recheck),
         workers=settings.workers,
         namespace=settings.kubernetes.namespace,
         config_map=settings.configuration.from_config_map or "",

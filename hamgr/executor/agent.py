@@ -17,6 +17,7 @@ from hamgr.cib.durations import parse_ms
 from hamgr.cib.instances import number_of
 from hamgr.executor.metadata import Metadata, Parameter
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.removed_api import NUMBER_REPLACED, is_removed_call
 from hamgr.executor.sets import NoRecord, Peer, SharedRecord
 
 if TYPE_CHECKING:
@@ -312,7 +313,12 @@ class Agent:
                 f"{ctx.node}; put the resource back into the cluster file as it was, or {action} it by hand and "
                 f"`hamgr cleanup {ctx.resource}`",
             )
-        return method(replace(ctx, params=self.metadata.with_defaults(ctx.params)))
+        try:
+            return method(replace(ctx, params=self.metadata.with_defaults(ctx.params)))
+        except TypeError as error:
+            if is_removed_call(error):
+                raise TypeError(NUMBER_REPLACED) from error
+            raise
 
     def _unimplemented(self, action: str, ctx: ActionContext) -> ActionResult:
         return ActionResult(

@@ -8,6 +8,7 @@ from importlib.metadata import EntryPoint, entry_points
 
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.executor.agent import Agent
+from hamgr.executor.removed_api import find_removed_call
 
 GROUP = "hamgr.agents"
 
@@ -61,4 +62,6 @@ class Registry:
             raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be loaded: {error}") from error
         if not isinstance(agent, Agent):
             raise UnknownAgent(f"agent {name!r} ({point.value}) is not a subclass of hamgr.executor.agent.Agent")
+        if removed := find_removed_call(type(agent)):
+            raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be used: {removed}")
         return agent

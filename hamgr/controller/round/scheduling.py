@@ -179,7 +179,8 @@ class Scheduling:
         self._start_rules.settle(self._answers.of)
         cib = self._timing.question()
         options = read_options(cib, int(self._parts.now()))
-        self._recheck_s = options.duration_ms("cluster-recheck-interval") / 1000
+        intervals = options.duration_ms("cluster-recheck-interval") / 1000, self._parts.settings.recheck_s
+        self._recheck_s = min(filter(None, intervals), default=0.0)
         return self._set_rules.applied(cib, self._schedule(cib)), Limits.of(options)
 
     def _follow_roles(self) -> None:

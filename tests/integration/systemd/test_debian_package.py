@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -16,7 +17,7 @@ from fixtures.etcd import EtcdServer, require_etcd
 from fixtures.systemd_container import CHECKOUT, Container, require_container
 from fixtures.waiting import wait_until
 
-from hamgr import __version__
+import hamgr._version
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(1500)]
 
@@ -52,7 +53,7 @@ def test_it_is_installed_configured_started_and_removed(machine: Container, pack
         return done.stdout
 
     run("dpkg", "--install", f"/package/{package.name}")
-    assert run("hamgr", "--version").split()[-1] == __version__
+    assert run("hamgr", "--version").split()[-1] == runpy.run_path(hamgr._version.__file__)["VERSION"]
     assert "Move a resource" in run("zcat", "/usr/share/man/man1/hamgr-move.1.gz")
     assert "_HAMGR_COMPLETE=bash_complete" in run("cat", "/usr/share/bash-completion/completions/hamgr")
     assert "mariadb" in run("hamgr", "agents")

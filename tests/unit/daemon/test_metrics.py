@@ -42,6 +42,7 @@ def test_nodes_resources_and_fences_are_counted():
         'hamgr_resource_running{resource="b"} 0.0',
         'hamgr_resource_failed{resource="b"} 1.0',
         "hamgr_fences_pending 1.0",
+        'hamgr_fences{outcome="pending"} 1.0',
     ):
         assert line in lines
     assert not any('resource="g"' in line for line in lines)

@@ -1,25 +1,58 @@
-"""One version, wherever it stands."""
+"""Every build has its own version, higher than those before it."""
 
-from __future__ import annotations
-
-import tomllib
+import os
+import runpy
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
-
-from hamgr import __version__
+from packaging.version import Version
 
 ROOT = Path(__file__).parents[3]
 
 
-@pytest.mark.parametrize("file", ["pyproject.toml", "sandbox/pyproject.toml"])
-def test_both_distributions_have_the_version_of_the_code(file: str) -> None:
-    assert tomllib.loads((ROOT / file).read_text())["project"]["version"] == __version__
+def git(tree, *arguments, at=1_700_000_000):
+    environment = os.environ | {"GIT_COMMITTER_DATE": f"{at} +0000"}
+    identity = ("-c", "user.name=test", "-c", "user.email=test@example.com")
+    subprocess.run(["git", *identity, *arguments], cwd=tree, env=environment, check=True, capture_output=True)
 
 
-def test_debians_changelog_begins_with_the_version() -> None:
-    assert (ROOT / "debian/changelog").read_text().startswith(f"hamgr ({__version__}) ")
+def version_of(tree):
+    return Version(runpy.run_path(str(tree / "setup.py"))["derive_version"]())
 
 
-def test_the_changelog_knows_the_version() -> None:
-    assert f"\n## {__version__}" in (ROOT / "CHANGELOG.md").read_text()
+@pytest.fixture
+def checkout(tmp_path):
+    tree = tmp_path / "checkout"
+    tree.mkdir()
+    for name in ("setup.py", ".gitattributes", "LICENSE"):
+        shutil.copy(ROOT / name, tree)
+    git(tree, "init")
+    git(tree, "add", ".")
+    git(tree, "commit", "-m", "first")
+    return tree
+
+
+def test_version_increases_with_commits_edits_and_the_release(checkout):
+    versions = [Version("0.1.0"), version_of(checkout)]
+    git(checkout, "commit", "--allow-empty", "-m", "in the same second")
+    versions.append(version_of(checkout))
+    (checkout / "LICENSE").write_text("edited")
+    versions.append(version_of(checkout))
+    git(checkout, "commit", "-am", "release")
+    git(checkout, "tag", f"v{versions[-1].base_version}")
+    versions.append(version_of(checkout))
+    assert versions == sorted(set(versions))
+    assert not versions[-1].is_devrelease
+
+
+def test_shallow_clone_and_archive_are_newer_than_the_commit_before(checkout, tmp_path):
+    before = version_of(checkout)
+    git(checkout, "commit", "--allow-empty", "-m", "second", at=1_700_000_060)
+    git(tmp_path, "clone", "--depth", "1", f"file://{checkout}", "shallow")
+    git(checkout, "archive", "-o", str(tmp_path / "source.zip"), "HEAD")
+    shutil.unpack_archive(tmp_path / "source.zip", tmp_path / "archive")
+    for name in ("shallow", "archive"):
+        assert version_of(tmp_path / name) > before
+        assert version_of(tmp_path / name).public == version_of(checkout).public

@@ -1,0 +1,49 @@
+"""Gives each build a version that increases with the commit. All other packaging is in pyproject.toml."""
+
+from __future__ import annotations
+
+import runpy
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from setuptools import setup
+
+NEXT_RELEASE = "0.2.0"
+ROOT = Path(__file__).parent
+STAMP = ROOT / "hamgr/_version.py"
+ARCHIVED = "$Format:%ct %h$"  # `git archive` fills this in
+
+
+def run_git(*arguments: str) -> str:
+    return subprocess.run(["git", *arguments], cwd=ROOT, check=True, capture_output=True, text=True).stdout.strip()
+
+
+def format_version(seconds: float, local: str) -> str:
+    """The commit's time orders builds: a shallow clone has neither tags nor a count of commits."""
+    return f"{NEXT_RELEASE}.dev{time.strftime('%Y%m%d%H%M%S', time.gmtime(seconds))}+{local}"
+
+
+def derive_version() -> str:
+    """Return the version of a checkout, a git archive, a source distribution or a plain copy."""
+    if (ROOT / ".git").exists() and shutil.which("git"):
+        seconds, commit = run_git("log", "-1", "--format=%ct %h").split()
+        local = f"{run_git('rev-list', '--count', 'HEAD')}.g{commit}"  # a rebase makes many commits in one second
+        if changed := [ROOT / name for name in run_git("diff", "--name-only", "HEAD").splitlines()]:
+            edits = [path.stat().st_mtime for path in changed if path.exists()]
+            return format_version(max([int(seconds), *edits]), f"{local}.dirty")
+        is_release = f"v{NEXT_RELEASE}" in run_git("tag", "--points-at", "HEAD").split()
+        return NEXT_RELEASE if is_release else format_version(int(seconds), local)
+    if not ARCHIVED.startswith("$"):
+        seconds, commit = ARCHIVED.split()
+        return format_version(int(seconds), f"g{commit}")
+    if STAMP.exists():
+        return str(runpy.run_path(str(STAMP))["VERSION"])
+    return format_version(time.time(), "copy")
+
+
+if __name__ == "__main__":
+    version = derive_version()
+    STAMP.write_text(f'"""Written by setup.py."""\n\nVERSION = "{version}"\n')
+    setup(version=version)
