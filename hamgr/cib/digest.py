@@ -6,6 +6,8 @@ of the recorded format here, not a protection against anybody.
 
 from __future__ import annotations
 
+from hamgr.cib.scores import leading_int
+
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -53,7 +55,17 @@ def restart_digest(params: Mapping[str, str], force_restart: str) -> str:
     return digest({name: value for name, value in params.items() if name in names})
 
 
-def secure_digest(params: Mapping[str, str], private: str) -> str:
+def secure_digest(params: Mapping[str, str], private: str, interval_ms: int = 0, timeout_ms: int = 0) -> str:
     """Digest of all parameters but the private ones, for histories whose secrets have been masked."""
     names = set(private.split())
-    return digest({name: value for name, value in params.items() if name not in names})
+    return op_digest({name: value for name, value in params.items() if name not in names}, interval_ms, timeout_ms)
+
+
+def is_legacy(feature_set: str) -> bool:
+    """Return whether a feature set's secure digests leave out timeouts and the fencer's own options."""
+    return bool(feature_set) and tuple(map(leading_int, feature_set.split("."))) < (3, 16)
+
+
+def without_fencer_options(params: Mapping[str, str]) -> dict[str, str]:
+    """Return the parameters of a fence device that go to its agent."""
+    return {k: v for k, v in params.items() if not k.startswith("pcmk_") and k not in ("provides", "stonith-timeout")}

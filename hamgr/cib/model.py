@@ -14,6 +14,7 @@ from __future__ import annotations
 from hamgr.cib.directives import Directive
 from hamgr.cib.records import dataclass, field
 from hamgr.cib.scores import INFINITY
+from hamgr.cib.versions import NATIVE
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -97,6 +98,7 @@ class Node:
     type: str = "member"  # member, ping, remote
     attributes: tuple[NvSet, ...] = ()
     utilization: tuple[NvSet, ...] = ()
+    score: int = 0  # every resource's initial score on this node
 
 
 @dataclass(frozen=True, slots=True)
@@ -413,6 +415,8 @@ class NodeState:
     node_in_maintenance: str = ""
     attributes: Mapping[str, str] = field(default_factory=dict)  # transient: gone when the node leaves
     resources: tuple[ResourceHistory, ...] = ()
+    member_since: int = 0  # seconds since the epoch; 0: not recorded
+    utilization: Mapping[str, str] = field(default_factory=dict)  # transient capacities
 
 
 @dataclass(frozen=True, slots=True)
@@ -439,3 +443,6 @@ class Cib:
     )
     execution_date: int | None = None  # seconds since the epoch: decide as of this time
     directives: tuple[Directive, ...] = ()  # from hamgr's planner; no file has any
+    decide_as: str = NATIVE  # whose scheduling rules apply: one of `hamgr.cib.versions.VERSIONS`
+    warnings: tuple[str, ...] = ()  # values in the document that could not be interpreted
+    descriptions: Mapping[str, str] = field(default_factory=dict)  # by the id of what is described

@@ -85,6 +85,7 @@ CLUSTER = _table(
     Option("election-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES),
     Option("enable-acl", BOOLEAN, why_not="who may do what is said by etcd's and Kubernetes' users and roles (docs/operations.md)"),
     Option("enable-startup-probes", BOOLEAN, "true", SCHEDULER, "Whether it is looked for resources that run before they are started."),
+    Option("fence-remote-without-quorum", BOOLEAN, "false", SCHEDULER, "Whether a partition without quorum may fence remote nodes.", why_not=_NO_REMOTE),
     Option("fencing-action", "reboot|off|poweroff", "reboot", SCHEDULER, "What the scheduler orders to be done to a node that has to be fenced. What is done is said by the fencing level and the device's `action`.", aliases=("stonith-action",)),
     Option("fencing-enabled", BOOLEAN, "true", SCHEDULER, "Whether lost nodes and instances that fail to stop are fenced. Without it two writers are possible.", aliases=("stonith-enabled",)),
     Option("fencing-max-attempts", INTEGER, why_not="a fence that failed is tried again without end, less and less often; how often in a row is said by a level's `retries`", aliases=("stonith-max-attempts",)),
@@ -103,7 +104,7 @@ CLUSTER = _table(
     Option("node-health-red", COLOR, "-INFINITY", SCHEDULER, "What `red` in a health attribute counts (strategies progressive and custom)."),
     Option("node-health-strategy", "|".join(("none", *HEALTH_STRATEGIES)), "none", SCHEDULER, "What is made of node attributes whose names begin with `#health`."),
     Option("node-health-yellow", COLOR, "0", SCHEDULER, "What `yellow` in a health attribute counts (strategies progressive and custom)."),
-    Option("node-pending-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES),
+    Option("node-pending-timeout", DURATION, "0", SCHEDULER, "How long a node may take to join before it is fenced; 0: no limit.", why_not=_NO_CONTROLLER_TIMES),
     Option("pe-error-series-max", INTEGER, why_not=_NO_SERIES),
     Option("pe-input-series-max", INTEGER, why_not=_NO_SERIES),
     Option("pe-warn-series-max", INTEGER, why_not=_NO_SERIES),
@@ -216,6 +217,11 @@ class Values:
         """An option's truth; of what is neither true nor false, its default: a typo must not end fencing."""
         text = self.text(name)
         return is_true(text if text.lower() in TRUE | FALSE else CLUSTER[name].default)
+
+    def choice(self, name: str) -> str:
+        """Return an option's value in lower case, or its default if the value is not one of its choices."""
+        text = self.text(name).lower()
+        return text if text in CLUSTER[name].choices else CLUSTER[name].default
 
     def integer(self, name: str) -> int:
         return scores.leading_int(self.text(name))

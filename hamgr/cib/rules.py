@@ -47,6 +47,16 @@ def holds(rule: Rule, context: Context) -> bool:
     return every
 
 
+def uses_parameters(rule: Rule) -> bool:
+    """Return whether a rule compares with a resource parameter."""
+    return any(
+        uses_parameters(part)
+        if isinstance(part, Rule)
+        else isinstance(part, Expression) and part.value_source == "param"
+        for part in rule.expressions
+    )
+
+
 def values(nvsets: Iterable[NvSet], context: Context, first_id: str = "") -> dict[str, str]:
     """The options that a list of sets gives: sets whose rule holds, by descending score, first value of a name wins.
 

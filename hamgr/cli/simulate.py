@@ -9,6 +9,9 @@ import gc
 import os
 import sys
 import time
+from dataclasses import replace
+
+from hamgr.cib.versions import LATEST, NATIVE
 
 if __name__ == "__main__":
     gc.disable()  # as in hamgr.cli.main: before the imports, which would otherwise set it off several times
@@ -87,6 +90,7 @@ def _input(options: Options) -> tuple[Cib, ClusterFile | None]:
         if options.live
         else simulate_input.from_file(options.file)
     )
+    cib = replace(cib, decide_as=options.decide_as or (LATEST if file is None else NATIVE))
     for name in (*options.node_up, *options.node_down, *options.node_fail):
         _known_node(name, cib)
     return simulator.inject(cib, options.node_up, options.node_down, options.node_fail), file

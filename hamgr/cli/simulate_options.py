@@ -6,6 +6,7 @@ Of its own because each answer is a process, and argparse alone would take a thi
 from __future__ import annotations
 
 from hamgr.api.exits import Exit
+from hamgr.cib.versions import LATEST, NATIVE, VERSIONS
 from hamgr.cli.exits import CommandError
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
@@ -22,6 +23,7 @@ TABLE = {
     "--with": ("FILE", "with --live: as if this cluster file were applied"),
     "--config": ("FILE", "hamgrd's settings file, for --live"),
     "--output": ("text|json|yaml", "for people (the default) or for programs (also -o)"),
+    "--as": ("|".join(VERSIONS), f"whose rules decide (default: Pacemaker {LATEST} for a CIB, otherwise {NATIVE})"),
     "--at": ("TIME", "decide as of this time (ISO 8601)"),
     "--node-up": ("NODE", "as if the node came up (may be given again, as the next three)"),
     "--node-down": ("NODE", "as if it left cleanly"),
@@ -45,6 +47,7 @@ class Options:
         self.config = last("--config")
         self.with_file = last("--with")
         self.output = last("--output") or "text"
+        self.decide_as = last("--as")
         self.at = last("--at")
         self.node_up = given.get("--node-up", [])
         self.node_down = given.get("--node-down", [])

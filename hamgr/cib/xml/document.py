@@ -84,8 +84,10 @@ def _cib(root: Element) -> Cib:
     agents = Agents()
     resources = ResourceReader(section("resources"), agents)
     execution_date = root.get("execution-date")
+    nodes = tuple(map(_node, children(section("nodes"), "node")))
+    names = {node.id: node.name for node in nodes}
     return Cib(
-        nodes=tuple(map(_node, children(section("nodes"), "node"))),
+        nodes=nodes,
         resources=resources.resources(),
         constraints=constraints(section("constraints")),
         options=nvsets(section("crm_config"), "cluster_property_set"),
@@ -98,7 +100,7 @@ def _cib(root: Element) -> Cib:
         templates=resources.made_from_templates(),
         fencing_levels=tuple(map(_fencing_level, children(section("fencing-topology"), "fencing-level"))),
         alerts=tuple(map(_alert, children(section("alerts"), "alert"))),
-        node_states=tuple(node_state(one, agents) for one in root.iterfind("status/node_state")),
+        node_states=tuple(node_state(one, agents, names) for one in root.iterfind("status/node_state")),
         tickets=tuple(map(ticket, root.iterfind("status/tickets/ticket_state"))),
         have_quorum=is_true(root.get("have-quorum")),
         dc_uuid=root.get("dc-uuid", ""),
@@ -116,6 +118,7 @@ def _node(element: Element) -> Node:
         type="member" if kind == "normal" else kind,  # as Pacemaker's upgrade of a CIB up to pacemaker-1.2 makes it
         attributes=nvsets(element, "instance_attributes"),
         utilization=nvsets(element, "utilization"),
+        score=scores.parse(element.get("score")),
     )
 
 

@@ -2,32 +2,43 @@
 
 from __future__ import annotations
 
-from hamgr.cib.booleans import is_true
+from hamgr.cib.booleans import FALSE, TRUE, is_true
 from hamgr.cib.model import NodeState, OpRecord, ResourceHistory, Ticket
 from hamgr.cib.xml.elements import Element
 from hamgr.cib.xml.values import Agents, integer, nvsets, required
 
 
-def node_state(element: Element, agents: Agents) -> NodeState:
-    """What is recorded about a node, with the histories of its resources."""
-    in_ccm = element.get("in_ccm")
-    attributes: dict[str, str] = {}
-    for nvset in nvsets(element.find("transient_attributes"), "instance_attributes"):
-        attributes.update(nvset.pairs)
+def node_state(element: Element, agents: Agents, names: dict[str, str]) -> NodeState:
+    """Read a node's state and histories. names: of the nodes by id, as a joining node is recorded without one."""
+    in_ccm, member_since = _read_membership(element.get("in_ccm", ""))
+    crmd = element.get("crmd", "")
     return NodeState(
-        name=element.get("uname", ""),
+        name=element.get("uname") or names.get(element.get("id", ""), ""),
         id=element.get("id", ""),
-        in_ccm=None if in_ccm is None else is_true(in_ccm),
-        crmd=element.get("crmd", "offline") == "online",
+        in_ccm=in_ccm,
+        member_since=member_since,
+        crmd=crmd.lower() == "online" or integer(crmd) > 0,
         join=element.get("join", ""),
         expected=element.get("expected", ""),
         shutdown=element.get("shutdown", ""),
         remote_node=is_true(element.get("remote_node")),
         node_fenced=element.get("node_fenced", ""),
         node_in_maintenance=element.get("node_in_maintenance", ""),
-        attributes=attributes,
+        attributes=_read_transient(element, "instance_attributes"),
+        utilization=_read_transient(element, "utilization"),
         resources=tuple(_history(one, agents) for one in element.iterfind("lrm/lrm_resources/lrm_resource")),
     )
+
+
+def _read_membership(text: str) -> tuple[bool | None, int]:
+    """Return whether a node is a member and since when. Pacemaker 2.1.7 replaced the boolean by a timestamp."""
+    if text.lower() in TRUE | FALSE:
+        return is_true(text), 0
+    return (integer(text) > 0, integer(text)) if text.isdigit() else (None, 0)
+
+
+def _read_transient(element: Element, tag: str) -> dict[str, str]:
+    return dict(pair for nvset in nvsets(element.find("transient_attributes"), tag) for pair in nvset.pairs)
 
 
 def _history(element: Element, agents: Agents) -> ResourceHistory:

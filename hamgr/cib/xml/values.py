@@ -90,7 +90,7 @@ def read_rule(element: Element, depth: int = 0) -> Rule:
     return Rule(
         id=element.get("id", ""),
         expressions=tuple(parts),
-        boolean_op=element.get("boolean-op", "and"),
+        boolean_op=element.get("boolean-op", "and").lower(),
         score=scores.parse(element.get("score")),
         score_attribute=element.get("score-attribute", ""),
         role=role_name(element.get("role")),
@@ -114,7 +114,11 @@ def _date_expression(element: Element) -> DateExpression:
 def _nvset(element: Element) -> NvSet:
     rule = element.find("rule")
     return NvSet(
-        pairs=tuple((pair.get("name", ""), pair.get("value", "")) for pair in element.iterfind("nvpair")),
+        pairs=tuple(
+            (pair.get("name", ""), pair.get("value", ""))
+            for pair in element.iterfind("nvpair")
+            if "value" in pair.attrib
+        ),
         id=element.get("id", ""),
         score=scores.parse(element.get("score")),
         rule=None if rule is None else read_rule(rule),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import orderings, resource_actions
+from hamgr.scheduler.placement import colocation_lists
 from hamgr.scheduler.state.constants import (
     MIGRATE_RUNNABLE,
     O_ASYMMETRICAL,
@@ -400,7 +401,8 @@ def block_dependents(work: WorkingSet, action: Action) -> None:
         child_action = next((a for a in reversed(child.action_list) if a.task == action.task), None)
         if child_action is None or child_action.flags & RUNNABLE:
             return
-    for constraint in rsc.placing.with_dependents:
+    inherited = work.behavior.inherited_colocations
+    for constraint in colocation_lists.with_dependents(work, rsc) if inherited else rsc.placing.with_dependents:
         if constraint.score < INFINITY or (action.task == "promote" and constraint.primary_role != PROMOTED):
             continue
         task = "promote" if constraint.dependent_role == PROMOTED else "start"

@@ -26,40 +26,58 @@ def needs_remote_name(rsc: Resource) -> bool:
 
 def compare(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> int:
     """Whether an operation would be run with the parameters with which it was."""
-    if (rsc.id, node.name) in work.directives.deferred_restarts:
+    if (rsc.id, node.name) in work.directives.deferred_restarts and id(op) not in work.expired_recurring:
         return MATCH
-    params = dict(operations.op_params(work, config := operations.find_op(rsc, op.operation, op.interval_ms), node))
-    extra = bool(params)
-    for name, value in attributes.params(work, rsc, node).items():
-        params.setdefault(name, value)
+    params, timeout, has_own_params = _operation_inputs(work, rsc, node, op)
+    current = digest.op_digest(params, op.interval_ms, timeout)
+    if _needs_restart(work, rsc, node, op, params, current):
+        return RESTART
+    if not op.op_digest:
+        return UNKNOWN
+    if current == op.op_digest or (
+        not work.behavior.digests_per_operation and _only_secrets_differ(work, rsc, node, op)
+    ):
+        return MATCH
+    return RESTART if op.interval_ms == 0 and has_own_params else ALL
+
+
+def _operation_inputs(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> tuple[dict[str, str], int, bool]:
+    """Return the parameters and timeout an operation would get now, and whether it has parameters of its own."""
+    config = operations.find_op(rsc, op.operation, op.interval_ms)
+    own, shared = operations.op_params(work, config, node), attributes.params(work, rsc, node)
+    params = own | shared if work.behavior.digests_per_operation else shared | own
     if needs_remote_name(rsc):
         params["addr"] = host_address(rsc)
     meta = operations.op_meta(work, rsc, config, op.operation, op.interval_ms)
-    timeout = operations.timeout_ms(work, rsc, config, meta, op.operation, op.interval_ms)
-    current = digest.op_digest(params, op.interval_ms, timeout)
-    if op.op_restart_digest:
+    return params, operations.timeout_ms(work, rsc, config, meta, op.operation, op.interval_ms), bool(own)
+
+
+def _needs_restart(
+    work: WorkingSet, rsc: Resource, node: Node, op: OpRecord, params: dict[str, str], current: str
+) -> bool:
+    recorded = "expired" if id(op) in work.expired_recurring else op.op_restart_digest
+    wanted = ""
+    if recorded:
         # Without a list of what needs a restart, everything does.
-        part = digest.restart_digest(params, op.op_force_restart) if op.op_force_restart is not None else current
-        if part != op.op_restart_digest:
-            return RESTART
-    if not op.op_digest:
-        return UNKNOWN
-    if current == op.op_digest:
-        return MATCH
-    if (
-        op.op_secure_digest
-        and digest.secure_digest(_public(rsc, params, op), op.op_secure_params) == op.op_secure_digest
-    ):
-        # Only parameters that are masked in saved configurations differ.
-        return MATCH
-    return RESTART if op.interval_ms == 0 and extra else ALL
+        wanted = current if op.op_force_restart is None else digest.restart_digest(params, op.op_force_restart)
+    if work.behavior.digests_per_operation:
+        wanted = work.restart_digests.setdefault((rsc, node, op.operation, op.interval_ms), wanted)
+    return bool(recorded and wanted) and recorded != wanted
 
 
-def _public(rsc: Resource, params: dict[str, str], op: OpRecord) -> dict[str, str]:
-    if rsc.settings.fence_device and failures.version(op.crm_feature_set) < (3, 16, 0):
-        special = ("provides", "stonith-timeout")
-        return {k: v for k, v in params.items() if not k.startswith("pcmk_") and k not in special}
-    return params
+def _only_secrets_differ(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> bool:
+    """Return whether the parameters match apart from those that are masked in saved configurations."""
+    if not op.op_secure_digest:
+        return False
+    params, timeout, _ = _operation_inputs(work, rsc, node, op)
+    interval = 0
+    if digest.is_legacy(op.crm_feature_set or work.cib.crm_feature_set):
+        params = attributes.params(work, rsc, node)
+        if rsc.settings.fence_device:
+            params = digest.without_fencer_options(params)
+    else:
+        interval = op.interval_ms
+    return digest.secure_digest(params, op.op_secure_params, interval, timeout) == op.op_secure_digest
 
 
 def check_all(work: WorkingSet) -> None:
@@ -100,12 +118,15 @@ def _check_history(work: WorkingSet, rsc: Resource, node: Node, history: Resourc
         return
     active = node in rsc.running_on
     if _agent_changed(rsc, history):
+        if work.behavior.tracks_unfencing_devices:
+            unfencing.trigger(work, rsc, node, "Device definition changed")
+        rsc.recorded.start_pending |= active and work.behavior.changed_agent_forces_start
         if active:
             resource_actions.make(work, rsc, orderings.key_of(rsc, "stop"), "stop", node, False)
         _clean_up(work, rsc, node)
     if not active:
         return
-    ops = sorted_ops(history.ops)
+    ops = sorted_ops(history.ops, work.behavior.strict_history)
     start, stop = active_range(ops)
     if start < stop:
         return
@@ -153,12 +174,14 @@ def check_op(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> bool:
         if work.options.stop_orphan_actions:
             _cancel(work, rsc, op, node, "orphan")
         return True
-    if not interval and task in ("monitor", "migrate_from"):
+    if not interval and (
+        task in ("monitor", "migrate_from") or (task == "promote" and work.behavior.changed_promotion_restarts)
+    ):
         # Their parameters are those with which the resource was started.
         task = "start"
     key = operations.op_key(rsc.id, task, interval)
-    result = RESTART if id(op) in work.expired_recurring else compare(work, rsc, node, op)
-    if result == MATCH:
+    result = compare(work, rsc, node, op)
+    if result == MATCH or (work.behavior.digests_per_operation and _only_secrets_differ(work, rsc, node, op)):
         return False
     if result != RESTART and interval:
         action = resource_actions.make(work, rsc, key, task, node, True, interval)

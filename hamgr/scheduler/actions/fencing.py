@@ -6,9 +6,11 @@ fencer's business.
 
 from __future__ import annotations
 
+from hamgr.cib import digest
 from hamgr.scheduler.actions import cluster_actions
+from hamgr.scheduler.inputs import attributes
 from hamgr.scheduler.state.constants import OPTIONAL
-from hamgr.scheduler.state.entities import Action, Node
+from hamgr.scheduler.state.entities import Action, Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 
 
@@ -25,13 +27,39 @@ def can_fence(work: WorkingSet, node: Node | None) -> bool:
         return False
     if work.quorum or work.options.quorum_policy == "ignore":
         return True
-    return node is not None and node.online
+    if node is None or not node.online:
+        return False
+    if (
+        node.remote_rsc
+        and work.behavior.remote_fencing_needs_quorum
+        and not work.options.flag("fence-remote-without-quorum")
+    ):
+        return all(host.online for host in node.remote_rsc.allowed)
+    return True
+
+
+def _device_changed(work: WorkingSet, device: Resource, node: Node) -> bool:
+    """Return whether an unfencing device differs from the definition with which it unfenced a node."""
+    if device.primitive is None or "unfencing" not in (device.meta.get("provides"), device.meta.get("requires")):
+        return False
+    params = attributes.params(work, device, node)
+    prefix = f"{device.id}:{device.primitive.agent.type}:"
+    if prefix + digest.digest(params) in node.attributes["#digests-all"]:
+        return False
+    if digest.is_legacy(work.cib.crm_feature_set):
+        params = digest.without_fencer_options(params)
+    return prefix + digest.secure_digest(params, "passwd password user") not in node.attributes.get(
+        "#digests-secure", ""
+    )
 
 
 def fence_op(work: WorkingSet, node: Node, task: str, optional: bool, reason: str) -> Action:
     """The stonith action for a node."""
     task = task or work.options.stonith_action
     action = cluster_actions.make(work, f"stonith-{node.name}-{task}", "stonith", node, True)
+    is_new = "stonith_action" not in action.meta
+    if is_new and optional and work.behavior.tracks_unfencing_devices and "#digests-all" in node.attributes:
+        optional = not any(_device_changed(work, rsc, node) for rsc in work.by_id.values() if rsc.settings.fence_device)
     action.meta["stonith_action"] = task
     if not optional and can_fence(work, node):
         action.flags &= ~OPTIONAL

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from hamgr.scheduler.state.constants import (
+    DC,
     DUMPED,
     MIGRATE_RUNNABLE,
     O_ANTI_COLOCATION,
@@ -31,7 +32,7 @@ def wanted(action: Action) -> bool:
     rsc = action.rsc
     if rsc is not None and not rsc.managed and action.task != "monitor" and not action.interval_ms:
         return False
-    if flags & PSEUDO or action.task in ("stonith", "do_shutdown"):
+    if flags & (PSEUDO | DC) or action.task in ("stonith", "do_shutdown"):
         return True
     node = action.node
     if node is None:

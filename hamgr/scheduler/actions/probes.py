@@ -24,7 +24,7 @@ from hamgr.scheduler.state.constants import (
     STOPPED,
     Variant,
 )
-from hamgr.scheduler.state.entities import Action, Node, Resource
+from hamgr.scheduler.state.entities import Action, Link, Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 
 
@@ -43,7 +43,7 @@ def schedule(work: WorkingSet) -> None:
         if node.unclean or not node.discovery_enabled:
             continue
         probed = node.attributes.get("probe_complete")
-        if probed is not None and not is_true(probed):
+        if work.behavior.honors_probe_complete and probed is not None and not is_true(probed):
             cluster_actions.make(work, f"probe_complete-{node.name}", "probe_complete", node, False)
             continue
         for rsc in work.resources:
@@ -104,10 +104,11 @@ def probe_primitive(work: WorkingSet, rsc: Resource, node: Node) -> bool:
     else:
         probe.target_rc = 0
     # A cloned device that unfences its own node does not wait for what becomes of the others.
-    unfences = rsc.settings.fence_device and work.options.enable_unfencing
+    per_instance = work.behavior.probes_block_inactive_instances
+    unfences = rsc.settings.fence_device and work.options.enable_unfencing and not per_instance
     waiting = top if top.is_clone() and not unfences else rsc
     # A probe that cannot run keeps what is inactive from starting, but stops nothing that is active.
-    blocks = not probe.flags & RUNNABLE and not rsc.running_on
+    blocks = not probe.flags & RUNNABLE and not (waiting if per_instance else rsc).running_on
     flags = O_OPTIONAL | (O_RUNNABLE_LEFT if blocks else 0)
     orderings.new_ordering(work, (rsc, "", probe), (waiting, orderings.key_of(waiting, "start"), None), flags)
     reload = (waiting, orderings.key_of(waiting, "reload-agent"), None)
@@ -125,9 +126,25 @@ def order(work: WorkingSet) -> None:
         for rsc in top.leaves():
             for probe in resource_actions.all_of(rsc, "monitor"):
                 for link in list(probe.after):
+                    if work.behavior.probes_block_inactive_instances and not probe.flags & RUNNABLE:
+                        _block_inactive_instances(probe, rsc.top(), link)
                     tracked.clear()
                     _restart_orderings(probe, link.action, tracked)
     _before_dependents_of_stops(work)
+
+
+def _block_inactive_instances(probe: Action, clone: Resource, link: Link) -> None:
+    """Keep a partly active clone from starting more instances while one of its probes cannot run."""
+    if (
+        not clone.is_clone()
+        or link.action.rsc is not clone
+        or link.action.task != "start"
+        or link.flags & O_RUNNABLE_LEFT
+    ):
+        return
+    for start in [after.action for after in link.action.after if after.action.task == "start"]:
+        if start.rsc is not None and start.rsc.top() is clone and not start.rsc.running_on:
+            orderings.order(probe, start, O_OPTIONAL | O_RUNNABLE_LEFT)
 
 
 def _before_dependents_of_stops(work: WorkingSet) -> None:
@@ -140,6 +157,8 @@ def _before_dependents_of_stops(work: WorkingSet) -> None:
         then = ordering.then
         if ordering.then_rsc is None and (then is None or not then.flags & PSEUDO):
             # The fencing or shutdown of a node.
+            if then is not None and then.task == "do_shutdown" and work.behavior.probes_precede_shutdown:
+                orderings.order(resource_actions.find_task(first_rsc, "monitor", then.node), then, O_OPTIONAL)
             continue
         if first_rsc.container is ordering.then_rsc and ordering.then_task.endswith("_stop_0"):
             continue

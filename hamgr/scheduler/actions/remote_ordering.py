@@ -87,7 +87,7 @@ def _on_remote(work: WorkingSet, action: Action, node: Node, connection: Resourc
             why = "resources are in unknown state and connection is unrecoverable"
             fencing.fence_node(work, node, why, priority_delay=False)
         if connection.running_on and state == "stopped":
-            _before_stop(work, action, connection)
+            _before_stop(work, action, connection, O_RUNNABLE_LEFT)
         else:
             _after_start(work, connection, action)
 

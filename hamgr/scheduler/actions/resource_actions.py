@@ -12,6 +12,8 @@ from hamgr.scheduler.state.constants import (
     DC,
     O_IMPLIES_THEN,
     O_OPTIONAL,
+    O_SAME_NODE,
+    O_THEN_CANCELS_FIRST,
     OPTIONAL,
     PROMOTED,
     PSEUDO,
@@ -170,3 +172,10 @@ def schedule_cleanup(work: WorkingSet, rsc: Resource, node: Node, optional: bool
     make(work, rsc, orderings.key_of(rsc, "delete"), "delete", node, optional)
     orderings.order_tasks(work, rsc, "stop", rsc, "delete", O_IMPLIES_THEN if optional else O_OPTIONAL)
     orderings.order_tasks(work, rsc, "delete", rsc, "start", O_IMPLIES_THEN if optional else O_OPTIONAL)
+
+
+def clear_shutdown_lock(work: WorkingSet, rsc: Resource, node: Node) -> None:
+    """Have the controller delete the history that holds a lock. The node may be down."""
+    action = make(work, rsc, orderings.key_of(rsc, "lrm_delete"), "lrm_delete", node, False)
+    action.flags |= DC | RUNNABLE
+    orderings.order_tasks(work, rsc, "lrm_delete", rsc, "monitor", O_SAME_NODE | O_THEN_CANCELS_FIRST)

@@ -24,6 +24,11 @@ def add(work: WorkingSet, constraint: Colocation) -> None:
         _order_apart(work, primary, constraint.primary_role, dependent, constraint.dependent_role)
 
 
+def _add_explicit(work: WorkingSet, constraint: Colocation) -> None:
+    constraint.explicit = True
+    add(work, constraint)
+
+
 def _roles(dependent: str, primary: str) -> tuple[int, int]:
     """Configured roles; to be started is no role that a colocation asks for."""
     first, second = ROLES_BY_NAME.get(dependent, UNKNOWN), ROLES_BY_NAME.get(primary, UNKNOWN)
@@ -53,7 +58,9 @@ def unpack_constraint(work: WorkingSet, constraint: model.Colocation, sets: tupl
             return
         roles = _roles(constraint.rsc_role, constraint.with_rsc_role)
         attribute, influence = constraint.node_attribute, _influence(constraint)
-        add(work, Colocation(constraint.id, dependent, primary, constraint.score, roles, attribute, influence))
+        _add_explicit(
+            work, Colocation(constraint.id, dependent, primary, constraint.score, roles, attribute, influence)
+        )
         return
     last: model.ResourceSet | None = None
     for current in sets:
@@ -89,7 +96,7 @@ def _within_set(work: WorkingSet, constraint: model.Colocation, group: model.Res
         pairs = [(later, earlier) for later in members for earlier in _named_before(later, members, group)]
     name, roles = group.id or constraint.id, _roles(group.role, group.role)
     for dependent, primary in pairs:
-        add(work, Colocation(name, dependent, primary, score, roles, influence=influence))
+        _add_explicit(work, Colocation(name, dependent, primary, score, roles, influence=influence))
 
 
 def _named_before(rsc: Resource, members: list[Resource], group: model.ResourceSet) -> list[Resource]:
@@ -111,4 +118,6 @@ def _between_sets(
     influence, roles = _influence(constraint), _roles(dependents.role, primaries.role)
     for dependent in first:
         for primary in second:
-            add(work, Colocation(constraint.id, dependent, primary, constraint.score, roles, influence=influence))
+            _add_explicit(
+                work, Colocation(constraint.id, dependent, primary, constraint.score, roles, influence=influence)
+            )

@@ -25,7 +25,7 @@ def matches(pattern: str, name: str) -> list[str] | None:
         raise PatternError(str(error)) from None
     if inverted:
         return None if match else []
-    return [match[0], *match.groups()] if match else None
+    return [match[0], *match.groups("")] if match else None
 
 
 def filled_in(rule: Rule, groups: list[str]) -> Rule:

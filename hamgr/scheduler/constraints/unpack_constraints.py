@@ -12,6 +12,8 @@ from hamgr.cib.model import ResourceSet
 from hamgr.cib.records import replace
 from hamgr.scheduler.actions import cluster_actions, orderings
 from hamgr.scheduler.constraints import colocations
+from hamgr.scheduler.inputs import attributes
+from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import (
     O_ASYMMETRICAL,
     O_IMPLIES_FIRST,
@@ -51,6 +53,9 @@ def unpack(work: WorkingSet) -> None:
             _order(work, constraint)
         elif isinstance(constraint, model.Colocation):
             pair = ((constraint.rsc, constraint.rsc_role), (constraint.with_rsc, constraint.with_rsc_role))
+            if work.behavior.tags_are_sets and all(_referenced(work, name) for name, _ in pair):
+                work.warn(f'Colocation "{constraint.id}" is ignored: two tags or templates cannot be colocated.')
+                continue
             colocations.unpack_constraint(work, constraint, _as_sets(work, constraint.sets, pair))
         else:
             from hamgr.scheduler.constraints import tickets
@@ -89,7 +94,11 @@ def _expanded(work: WorkingSet, group: ResourceSet) -> ResourceSet:
     members: list[str] = []
     for name in group.members:
         members.extend(_referenced(work, name) or (name,))
-    return replace(group, members=tuple(members)) if len(members) != len(group.members) else group
+    return (
+        replace(group, members=tuple(members))
+        if work.behavior.tags_are_sets or len(members) != len(group.members)
+        else group
+    )
 
 
 def _resource(work: WorkingSet, constraint_id: str, name: str) -> Resource | None:
@@ -137,7 +146,7 @@ def _locate_matching(work: WorkingSet, constraint: model.Location) -> None:
 
 def _locate(work: WorkingSet, rsc: Resource, constraint: model.Location, role: str, score: int) -> None:
     if constraint.node:
-        node = work.nodes_by_name.get(constraint.node) or work.nodes_by_id.get(constraint.node)
+        node = work.node(constraint.node)
         if node is None:
             return
         if constraint.discovery == "exclusive":
@@ -154,7 +163,7 @@ def _locate(work: WorkingSet, rsc: Resource, constraint: model.Location, role: s
             continue
         location = new_location(work, rule.id, rsc, nodes, constraint.discovery)
         location.role = ROLES_BY_NAME.get(rule.role, UNKNOWN)
-        if location.role == UNPROMOTED:
+        if location.role == UNPROMOTED or (location.role == STARTED and work.behavior.lenient_location_rules):
             location.role = UNKNOWN
 
 
@@ -168,15 +177,22 @@ def _set_role(location: Location, role: str) -> None:
 def _matching_nodes(work: WorkingSet, rsc: Resource, rule: model.Rule) -> list[tuple[Node, int]]:
     found = []
     config = rsc.primitive
+    uses_params = rules.uses_parameters(rule)
     for node in work.nodes:
         context = rules.Context(
-            now=work.now, attributes=node.attributes, agent=config.agent if config else None, meta=rsc.meta
+            now=work.now,
+            attributes=node.attributes,
+            agent=config.agent if config else None,
+            meta=rsc.meta,
+            params=attributes.params(work, rsc, node) if uses_params else {},
         )
         if not rules.holds(rule, context):
             continue
         score = rule.score
         if rule.score_attribute:
-            text = node.attributes.get(rule.score_attribute)
+            text = parts.node_attributes(rsc, node, current=True).get(rule.score_attribute)
+            if not text and work.behavior.lenient_location_rules:
+                continue
             score = -scores.INFINITY if text is None else scores.parse(text)
         found.append((node, score))
     return found
@@ -247,7 +263,8 @@ def _order(work: WorkingSet, constraint: model.Order) -> None:
     names = ((constraint.first, ""), (constraint.then, ""))
     sets = constraint.sets
     if not sets and any(_referenced(work, name) for name, _ in names):
-        tasks = (constraint.first_action, constraint.then_action or constraint.first_action)
+        default = "start" if work.behavior.tags_are_sets else constraint.first_action
+        tasks = (constraint.first_action, constraint.then_action or default)
         sets = tuple(replace(s, action=t) for s, t in zip(_as_sets(work, (), names), tasks, strict=True))
     else:
         sets = _as_sets(work, sets, ())
@@ -350,8 +367,7 @@ def _between_sets(work: WorkingSet, one: ResourceSet, two: ResourceSet, kind: in
     firsts, thens = _members(work, one), _members(work, two)
     if not firsts or not thens:
         return
-    # As in Pacemaker, it is the second set's action that decides whether the first one's has to be possible.
-    flags = _flags(kind, then_task, symmetry)
+    flags = _flags(kind, first_task if work.behavior.first_set_decides_blocking else then_task, symmetry)
     # One of several is enough to go on with when starting; for stopping, all have to be down.
     if not one.require_all and first_task not in ("stop", "demote"):
         enough = cluster_actions.pseudo(work, f"one-or-more:{one.id}")

@@ -30,7 +30,7 @@ def params(work: WorkingSet, rsc: Resource, node: Node | None) -> dict[str, str]
     if cached is None:
         context = rules.Context(
             now=work.now,
-            attributes=None if node is None else node.attributes,
+            attributes=work.no_node if node is None else node.attributes,
             agent=rsc.primitive.agent if rsc.primitive else None,
         )
         cached = rules.values(rsc.settings.own_params, context)

@@ -59,25 +59,37 @@ def compare_age(a: OpRecord, b: OpRecord, same_node: bool = True) -> int:
     return -1 if 0 <= a_id < b_id or b_id == -1 else 1
 
 
-def sorted_ops(ops: tuple[OpRecord, ...]) -> list[OpRecord]:
+def compare_age_strictly(a: OpRecord, b: OpRecord) -> int:
+    """Order two records by their own fields alone: on_node tells if call ids compare, and missing times tie."""
+    same_node = a.on_node.lower() == b.on_node.lower()
+    if same_node and a.id == b.id:
+        return 0
+    by_time = min(a.call_id, b.call_id) >= 0 and (not same_node or a.call_id == b.call_id)
+    if by_time and not (a.last_rc_change and b.last_rc_change):
+        return 0
+    return compare_age(a, b, same_node)
+
+
+def sorted_ops(ops: tuple[OpRecord, ...], strict: bool = False) -> list[OpRecord]:
     """A history's operations, the oldest first."""
     if len(ops) < 2:  # most histories are but a probe
         return list(ops)
-    if all(op.call_id >= 0 for op in ops):
+    if not strict and all(op.call_id >= 0 for op in ops):
         return sorted(ops, key=lambda op: (op.call_id, op.last_rc_change))
-    return _merge_sorted(list(reversed(ops)))
+    return _merge_sorted(list(reversed(ops)), strict)
 
 
-def _merge_sorted(ops: list[OpRecord]) -> list[OpRecord]:
+def _merge_sorted(ops: list[OpRecord], strict: bool) -> list[OpRecord]:
     """Sort by age as Pacemaker does, by halves: with pending records among them, age is no consistent order."""
     if len(ops) < 2:
         return ops
-    middle = (len(ops) + 1) // 2
-    older, newer = _merge_sorted(ops[:middle]), _merge_sorted(ops[middle:])
+    middle = len(ops) // 2 if strict else (len(ops) + 1) // 2
+    compare = compare_age_strictly if strict else compare_age
+    older, newer = _merge_sorted(ops[:middle], strict), _merge_sorted(ops[middle:], strict)
     merged: list[OpRecord] = []
     i = j = 0
     while i < len(older) and j < len(newer):
-        if compare_age(older[i], newer[j]) <= 0:
+        if compare(older[i], newer[j]) <= 0:
             merged.append(older[i])
             i += 1
         else:

@@ -54,11 +54,12 @@ def op_meta(work: WorkingSet, rsc: Resource | None, op: model.Op | None, task: s
     if op is not None:
         table.update(op.attributes)
         if op.meta:
-            for name, value in rules.values(op.meta, rules.Context(now=work.now)).items():
+            for name, value in rules.values(op.meta, rules.Context(now=work.now, attributes=work.no_node)).items():
                 table.setdefault(name, value)
     if work.cib.op_defaults:
         context = rules.Context(
             now=work.now,
+            attributes=work.no_node,
             agent=rsc.primitive.agent if rsc is not None and rsc.primitive else None,
             op_name=task,
             op_interval_ms=interval_ms,
@@ -76,11 +77,13 @@ def timeout_ms(
         frequent = _most_frequent_monitor(rsc)
         if frequent is not None and "timeout" in (own := op_meta(work, rsc, frequent, task, frequent.interval_ms)):
             return durations.parse_ms(own["timeout"], DEFAULT_TIMEOUT_MS)
-    if rsc.settings.fence_device and task in ("start", "monitor"):
+    normalized = work.behavior.normalized_timeouts
+    if rsc.settings.fence_device and task in ("start", "monitor") and not (normalized and interval_ms):
         special = attributes.params(work, rsc, None).get("pcmk_monitor_timeout")
         if special:
             return durations.parse_ms(special, DEFAULT_TIMEOUT_MS)
-    return durations.parse_ms(meta.get("timeout"), DEFAULT_TIMEOUT_MS)
+    timeout = durations.parse_ms(meta.get("timeout"), DEFAULT_TIMEOUT_MS)
+    return DEFAULT_TIMEOUT_MS if normalized and not timeout else timeout
 
 
 def _most_frequent_monitor(rsc: Resource) -> model.Op | None:

@@ -18,7 +18,7 @@ TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-_CRM = frozenset(("stonith", "do_shutdown", "clear_failcount"))
+_CRM = frozenset(("stonith", "do_shutdown", "clear_failcount", "lrm_delete"))
 
 
 def build(work: WorkingSet) -> tuple[tuple[GraphAction, ...], tuple[tuple[int, int], ...]]:

@@ -6,9 +6,11 @@ modules of their own and end up here for their parts.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import remote_connections
-from hamgr.scheduler.placement import colocation_scores
+from hamgr.scheduler.placement import colocation_lists, colocation_scores, preferences
 from hamgr.scheduler.state.constants import OPTIONAL, PROMOTED, ROLE_NAMES, RUNNABLE, STOPPED, UNPROMOTED
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -39,13 +41,13 @@ def set_assigned(work: WorkingSet, rsc: Resource, chosen: Node | None, force: bo
         score = rsc.allowed.get(chosen, 0)
         if score < 0 or not (chosen.is_available() or chosen.guest):
             work.because("node-unavailable", rsc, chosen, score=score)
-            rsc.next_role = STOPPED
             chosen = None
     unassign(work, rsc)
     rsc.placing.provisional = False
     if chosen is None:
-        rsc.next_role = STOPPED
-        _unplaced(rsc)
+        if force or not rsc.placing.tentative:
+            rsc.next_role = STOPPED
+            _unplaced(rsc)
         return False
     rsc.assigned_to = chosen
     chosen.num_resources += 1
@@ -77,15 +79,24 @@ def keep_down(work: WorkingSet, rsc: Resource) -> bool:
 
 def unassign(work: WorkingSet, rsc: Resource) -> None:
     """Undo an assignment."""
-    old = rsc.assigned_to
-    if old is not None:
-        rsc.assigned_to = None
+    old, rsc.assigned_to = rsc.assigned_to, None
+    if old is not None and not rsc.children:
         old.num_resources -= 1
         if work.options.placement != "default":
             from hamgr.scheduler.placement import utilization
 
             utilization.release(old, rsc)
     rsc.placing.provisional = True
+
+
+def assign_tentatively(work: WorkingSet, rsc: Resource, preferred: Node) -> Node | None:
+    """Assign a resource so that `unassign` can undo it: parts that find no node are not yet told to stop."""
+    for part in rsc.leaves():
+        part.placing.tentative = True
+    chosen = work.variants[rsc.variant].assign(work, rsc, preferred)
+    for part in rsc.leaves():
+        part.placing.tentative = False
+    return chosen
 
 
 def assign(work: WorkingSet, rsc: Resource, preferred: Node | None) -> Node | None:
@@ -123,11 +134,23 @@ def assign(work: WorkingSet, rsc: Resource, preferred: Node | None) -> Node | No
 
 
 def _apply_colocations(work: WorkingSet, rsc: Resource) -> None:
-    for constraint in colocation_scores.with_primaries(rsc):
-        _apply_this_with(work, rsc, constraint)
-    for constraint in colocation_scores.with_dependents(rsc):
-        if colocation_scores.has_influence(constraint):
-            colocation_scores.add_dependent_scores(work, rsc, constraint)
+    for constraint, as_dependent in _colocation_steps(work, rsc):
+        if as_dependent:
+            _apply_this_with(work, rsc, constraint)
+        elif colocation_scores.has_influence(constraint):
+            preferences.add_dependent_scores(work, rsc, constraint)
+
+
+def _colocation_steps(work: WorkingSet, rsc: Resource) -> Iterator[tuple[Colocation, bool]]:
+    """Yield a primitive's colocations in the order of application, each with whether it is the dependent."""
+    steps = [(constraint, True) for constraint in colocation_lists.with_primaries(work, rsc)]
+    if work.behavior.mandatory_colocations_first:
+        steps += [(constraint, False) for constraint in colocation_lists.with_dependents(work, rsc)]
+        yield from sorted(steps, key=lambda step: abs(step[0].score) < INFINITY)
+    else:
+        yield from steps
+        # Looked up only now: assigning the primaries may have added to them.
+        yield from ((constraint, False) for constraint in colocation_lists.with_dependents(work, rsc))
 
 
 def _apply_this_with(work: WorkingSet, rsc: Resource, constraint: Colocation) -> None:
@@ -135,7 +158,8 @@ def _apply_this_with(work: WorkingSet, rsc: Resource, constraint: Colocation) ->
     before = dict(rsc.allowed) if work.explain else {}
     if constraint.dependent_role >= PROMOTED or -INFINITY < constraint.score < 0:
         archive = dict(rsc.allowed)
-    work.variants[constraint.primary.variant].assign(work, constraint.primary, None)
+    if constraint.primary.placing.provisional or not work.behavior.inherited_colocations:
+        work.variants[constraint.primary.variant].assign(work, constraint.primary, None)
     work.variants[rsc.variant].apply_colocation(work, rsc, constraint.primary, constraint, True)
     if archive is not None and not any_available(rsc.allowed):
         rsc.allowed = archive

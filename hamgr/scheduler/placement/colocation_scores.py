@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
-from hamgr.scheduler.state.constants import MERGE_OPTIONAL, MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED, Variant
+from hamgr.scheduler.placement.colocation_lists import with_dependents
+from hamgr.scheduler.state import parts
+from hamgr.scheduler.state.constants import MERGE_OPTIONAL, MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet
 
@@ -35,27 +37,6 @@ def float32(value: float) -> float:
 # --- constraints --------------------------------------------------------------------------------------
 
 
-def _sort_key(other: Resource) -> tuple[int, int, bool, str]:
-    return (
-        -other.priority,
-        -int(other.variant),
-        other.variant == Variant.CLONE and not other.settings.promotable,
-        other.id,
-    )
-
-
-def with_primaries(rsc: Resource) -> list[Colocation]:
-    """Colocations of which a resource is the dependent, in the order in which they are applied: newer ones first."""
-    newest_first = rsc.placing.with_primaries[::-1]
-    return newest_first if len(newest_first) < 2 else sorted(newest_first, key=lambda c: _sort_key(c.primary))
-
-
-def with_dependents(rsc: Resource) -> list[Colocation]:
-    """Colocations of which a resource is the primary, in the order in which they are applied: newer ones first."""
-    newest_first = rsc.placing.with_dependents[::-1]
-    return newest_first if len(newest_first) < 2 else sorted(newest_first, key=lambda c: _sort_key(c.dependent))
-
-
 def has_influence(constraint: Colocation, rsc: Resource | None = None) -> bool:
     """Whether a dependent's preferences count for its primary."""
     primary = rsc or constraint.primary
@@ -70,34 +51,40 @@ def has_influence(constraint: Colocation, rsc: Resource | None = None) -> bool:
 NOTHING, ROLE, LOCATION = range(3)
 
 
-def affects(dependent: Resource, primary: Resource, constraint: Colocation, preview: bool = False) -> int:
+def affects(
+    work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation, preview: bool = False
+) -> int:
     """Whether a colocation now affects the dependent's location, its role or nothing."""
     if not preview and primary.placing.provisional:
         return NOTHING
-    parent = dependent.parent
+    everywhere = work.behavior.colocation_roles_everywhere
+    holder, parent = dependent, dependent.parent
+    if everywhere:
+        holder, primary = parts.inner_resource(dependent), parts.inner_resource(primary)
+        parent = holder.parent and holder.top()
     if (
         constraint.dependent_role >= UNPROMOTED
         and parent is not None
         and parent.settings.promotable
-        and not dependent.placing.provisional
+        and not holder.placing.provisional
     ):
         return ROLE
     if not preview and not dependent.placing.provisional:
         return NOTHING
     for role, next_role in (
-        (constraint.dependent_role, dependent.next_role),
+        (constraint.dependent_role, holder.next_role),
         (constraint.primary_role, primary.next_role),
     ):
-        if role != UNKNOWN and (role != next_role) is (constraint.score > 0):
+        if role != UNKNOWN and (role != next_role) is (everywhere or constraint.score > 0):
             return NOTHING
     return LOCATION
 
 
 def apply_to_primitive(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
     """Apply a colocation with a primitive that has been assigned."""
-    effect = affects(dependent, primary, constraint)
+    effect = affects(work, dependent, primary, constraint)
     if effect == ROLE:
-        _apply_to_priority(dependent, primary, constraint)
+        _apply_to_priority(work, dependent, primary, constraint)
     elif effect == LOCATION:
         _apply_to_scores(work, dependent, primary, constraint)
 
@@ -109,6 +96,13 @@ def same_value(attribute: str, node: Node, other: Node) -> bool:
     return (node.attributes.get(attribute) or "").lower() == (other.attributes.get(attribute) or "").lower()
 
 
+def is_beside(work: WorkingSet, attribute: str, rsc: Resource, node: Node, other: Resource, other_node: Node) -> bool:
+    """Return whether two resources on these nodes count as colocated."""
+    if (node.guest or other_node.guest) and work.behavior.colocation_roles_everywhere:
+        return parts.colocation_value(rsc, node, attribute) == parts.colocation_value(other, other_node, attribute)
+    return same_value(attribute, node, other_node)
+
+
 def _apply_to_scores(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
     where = primary.assigned_to
     score = constraint.score
@@ -118,7 +112,7 @@ def _apply_to_scores(work: WorkingSet, dependent: Resource, primary: Resource, c
     for node, weight in table.items():
         if where is None:
             table[node] = scores.add(-score, weight)
-        elif same_value(constraint.attribute, node, where):
+        elif is_beside(work, constraint.attribute, dependent, node, primary, where):
             if score < INFINITY:
                 table[node] = scores.add(score, weight)
         elif score >= INFINITY:
@@ -128,35 +122,27 @@ def _apply_to_scores(work: WorkingSet, dependent: Resource, primary: Resource, c
         work.because("colocated", dependent, where, primary=primary.id, score=score, constraint=constraint.id)
 
 
-def _apply_to_priority(dependent: Resource, primary: Resource, constraint: Colocation) -> None:
-    if primary.assigned_to is None or dependent.assigned_to is None:
+def _apply_to_priority(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
+    node, where = dependent.assigned_to, primary.assigned_to
+    everywhere = work.behavior.colocation_roles_everywhere
+    has_role = constraint.primary_role in (
+        UNKNOWN,
+        (parts.inner_resource(primary) if everywhere else primary).next_role,
+    )
+    applies = (where is None or has_role) if everywhere else where is not None
+    if node is None or not applies:
         return
-    if not same_value(constraint.attribute, dependent.assigned_to, primary.assigned_to):
+    if where is None or not is_beside(work, constraint.attribute, dependent, node, primary, where):
         if constraint.score == INFINITY and constraint.dependent_role == PROMOTED:
             dependent.priority = -INFINITY
         return
-    if constraint.primary_role not in (UNKNOWN, primary.next_role):
+    if not has_role:
         return
     sign = -1 if constraint.dependent_role == UNPROMOTED else 1
     dependent.priority = scores.add(sign * constraint.score, dependent.priority)
 
 
 # --- the primary listens to its dependents ------------------------------------------------------------
-
-
-def add_dependent_scores(work: WorkingSet, rsc: Resource, constraint: Colocation, positive: bool = False) -> None:
-    """Merge a dependent's preferences into a primary's scores, unless no node would remain."""
-    dependent, before = constraint.dependent, rsc.allowed
-    rsc.allowed = work.variants[dependent.variant].add_scores(
-        work,
-        dependent,
-        rsc.allowed,
-        constraint.attribute,
-        float32(constraint.score / INFINITY),
-        MERGE_OPTIONAL | (MERGE_POSITIVE if positive else 0),
-    )
-    if work.explain:
-        work.scores_changed("with-dependent", rsc, before, constraint=constraint.id, dependent=dependent.id)
 
 
 def add_scores(
@@ -167,7 +153,7 @@ def add_scores(
         return table
     rsc.placing.merging = True
     merged = matching(rsc, table, attribute, factor, bool(mode & MERGE_POSITIVE))
-    merged = add_scores_of(work, rsc, with_dependents(rsc), table, merged, factor, mode)
+    merged = add_scores_of(work, rsc, with_dependents(work, rsc), table, merged, factor, mode)
     rsc.placing.merging = False
     return merged
 
@@ -200,11 +186,15 @@ def add_scores_of(
                 )
     elif mode & MERGE_OPTIONAL:
         merged = table
-    if mode & MERGE_POSITIVE:
-        for node, score in merged.items():
-            if score == _SPENT:
-                merged[node] = 1
-    return merged
+    return restore_spent(merged) if mode & MERGE_POSITIVE else merged
+
+
+def restore_spent(table: NodeScores) -> NodeScores:
+    """Give the lowest positive score to the nodes that `add_weighted` kept from going negative."""
+    for node, score in table.items():
+        if score == _SPENT:
+            table[node] = 1
+    return table
 
 
 def matching(rsc: Resource, table: NodeScores, attribute: str, factor: float, positive: bool) -> NodeScores:
@@ -215,20 +205,21 @@ def matching(rsc: Resource, table: NodeScores, attribute: str, factor: float, po
             score = best.get(node, -INFINITY)
         else:
             score = best.get((node.attributes.get(attribute) or "").lower(), -INFINITY)
-        if (factor < 0 and score < 0) or weight == _SPENT:
-            continue
-        product = float32(factor * score)
-        delta = int(product - 0.5) if product < 0 else int(product + 0.5)
-        if delta == 0 and score != 0:
-            delta = (factor > 0) - (factor < 0)
-        total = scores.add(delta, weight)
-        if positive and total < 0:
-            if weight > 0:
-                result[node] = _SPENT
-            if weight >= 0:
-                continue
-        result[node] = total
+        if factor >= 0 or score >= 0:
+            result[node] = add_weighted(weight, score, factor, positive)
     return result
+
+
+def add_weighted(weight: int, score: int, factor: float, positive: bool) -> int:
+    """Return weight + factor * score. The product never rounds to 0. positive: do not ban an allowed node."""
+    if weight == _SPENT or score == 0:
+        return weight
+    product = float32(factor * score)
+    delta = int(product - 0.5) if product < 0 else int(product + 0.5)
+    total = scores.add(delta or (factor > 0) - (factor < 0), weight)
+    if positive and total < 0 <= weight:
+        return _SPENT if weight else 0
+    return total
 
 
 def _best_by_value(rsc: Resource, attribute: str) -> dict[object, int]:

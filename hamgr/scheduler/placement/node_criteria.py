@@ -42,27 +42,15 @@ def _shutdown_lock(work: WorkingSet, rsc: Resource) -> None:
     if rsc.children:
         for child in rsc.children:
             _shutdown_lock(work, child)
-        locked = [child for child in rsc.children if child.recorded.lock_node is not None]
-        if locked:
-            for child in rsc.children:
-                child.recorded.lock_node, child.recorded.lock_time = (
-                    locked[0].recorded.lock_node,
-                    locked[0].recorded.lock_time,
-                )
-                _apply_lock(work, child)
         return
     if rsc.recorded.lock_node is None:
         node = rsc.current_node()
-        if len(rsc.running_on) == 1 and node is not None and node.online and node.shutdown and not node.unclean:
+        if len(rsc.running_on) == 1 and node is not None and node.shutdown and not node.unclean:
             rsc.recorded.lock_node = node
     elif rsc.running_on:
         # It runs somewhere, so there is nothing to hold.
+        resource_actions.clear_shutdown_lock(work, rsc, rsc.recorded.lock_node)
         rsc.recorded.lock_node = None
-    if rsc.parent is None or rsc.parent.variant != Variant.GROUP:
-        _apply_lock(work, rsc)
-
-
-def _apply_lock(work: WorkingSet, rsc: Resource) -> None:
     held = rsc.recorded.lock_node
     if held is None:
         return

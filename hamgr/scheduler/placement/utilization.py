@@ -9,7 +9,7 @@ from functools import cmp_to_key
 
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import cluster_actions, orderings
-from hamgr.scheduler.placement import colocation_scores, node_scores
+from hamgr.scheduler.placement import colocation_lists, colocation_scores, node_scores, preferences
 from hamgr.scheduler.state.constants import O_LOAD, OPTIONAL, Variant
 from hamgr.scheduler.state.entities import Action, Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -60,31 +60,33 @@ def sorted_nodes(work: WorkingSet, table: NodeScores, active: Node | None) -> li
 # --- capacity -----------------------------------------------------------------------------------------
 
 
-def _colocated(rsc: Resource, origin: Resource, found: list[Resource]) -> list[Resource]:
+def _colocated(work: WorkingSet, rsc: Resource, origin: Resource, found: list[Resource]) -> list[Resource]:
     """All that has to be on one node with a resource."""
     if rsc in found:
         return found
     found.append(rsc)
     if rsc.variant == Variant.GROUP and (rsc.settings.colocated or (rsc.parent is not None and rsc.parent.is_clone())):
         for member in rsc.children:
-            _colocated(member, origin, found)
-    for constraint in colocation_scores.with_primaries(rsc):
+            _colocated(work, member, origin, found)
+        if work.behavior.inherited_colocations:
+            return found
+    for constraint in colocation_lists.with_primaries(work, rsc):
         primary = constraint.primary
-        if primary is not origin and _binding(rsc, primary, constraint):
-            _colocated(primary, origin, found)
-    for constraint in colocation_scores.with_dependents(rsc):
+        if primary is not origin and _binding(work, rsc, primary, constraint):
+            _colocated(work, primary, origin, found)
+    for constraint in colocation_lists.with_dependents(work, rsc):
         dependent = constraint.dependent
         if dependent is origin or (rsc.is_clone() and not dependent.is_clone()):
             continue
-        if _binding(dependent, rsc, constraint):
-            _colocated(dependent, origin, found)
+        if _binding(work, dependent, rsc, constraint):
+            _colocated(work, dependent, origin, found)
     return found
 
 
-def _binding(dependent: Resource, primary: Resource, constraint: Colocation) -> bool:
+def _binding(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> bool:
     return (
         constraint.score == INFINITY
-        and colocation_scores.affects(dependent, primary, constraint, preview=True) == colocation_scores.LOCATION
+        and colocation_scores.affects(work, dependent, primary, constraint, preview=True) == colocation_scores.LOCATION
     )
 
 
@@ -121,7 +123,7 @@ def _fits(node: Node, demand: dict[str, int]) -> bool:
 
 def restrict(work: WorkingSet, rsc: Resource, preferred: Node | None) -> Node | None:
     """Ban a resource from nodes without room; the node to prefer."""
-    together = _demand(_colocated(rsc, rsc, []))
+    together = _demand(_colocated(work, rsc, rsc, []))
     candidates = [node for node, score in rsc.allowed.items() if score >= 0 and node.is_available()]
     roomiest: Node | None = None
     for node in candidates:
@@ -166,6 +168,8 @@ def _score_at_home(rsc: Resource, table: NodeScores) -> int:
 
 
 def _preferences(work: WorkingSet, rsc: Resource) -> NodeScores:
+    if work.behavior.inherited_colocations:
+        return preferences.scores_with_primaries(work, rsc)
     return _merge(work, rsc, None, "#uname", 1.0)
 
 
@@ -177,7 +181,7 @@ def _merge(work: WorkingSet, rsc: Resource, table: NodeScores | None, attribute:
         # A group's last member is with all the others, so that its own preferences contain theirs.
         member = rsc.children[-1] if table is None else rsc.children[0]
         table = _merge(work, member, table, attribute, factor)
-        for constraint in colocation_scores.with_primaries(rsc):
+        for constraint in colocation_lists.with_primaries(work, rsc):
             part = colocation_scores.float32(constraint.score / INFINITY)
             table = _merge(work, constraint.primary, table, constraint.attribute, part)
         rsc.placing.merging = False
@@ -191,7 +195,7 @@ def _merge(work: WorkingSet, rsc: Resource, table: NodeScores | None, attribute:
         result = colocation_scores.matching(rsc, table, attribute, factor, False)
     if any_available(result):
         sign = -1 if factor < 0 else 1
-        for constraint in colocation_scores.with_primaries(rsc):
+        for constraint in colocation_lists.with_primaries(work, rsc):
             part = colocation_scores.float32(sign * constraint.score / INFINITY)
             result = _merge(work, constraint.primary, result, constraint.attribute, part)
     elif table is not None:

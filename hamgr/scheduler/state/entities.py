@@ -143,6 +143,7 @@ class Placing:
         "promotion_score",
         "provisional",
         "sort_index",
+        "tentative",
         "tickets",
         "with_dependents",
         "with_primaries",
@@ -152,6 +153,7 @@ class Placing:
         self.provisional = True  # not assigned yet
         self.allocating = False
         self.merging = False
+        self.tentative = False  # the assignment is a trial: finding no node does not stop the resource
         self.sort_index = 0  # of a promotable clone's instance: the higher, the sooner it is promoted
         self.promotion_score = 0  # of the same, on the node where it runs
         self.discovery: dict[Node, str] = {}  # never or exclusive, by node
@@ -346,6 +348,7 @@ class CloneData:
         "ordered",
         "promoted_max",
         "promoted_node_max",
+        "ranked",
         "replicated",
         "total",
     )
@@ -359,6 +362,7 @@ class CloneData:
         self.replicated = False
         self.ordered = False
         self.total = 0
+        self.ranked = False  # the ranking of instances for promotion has begun
         self.merged_promotion = False
         self.notify_phases: dict[str, Any] = {}  # the pseudo-actions around each phase, by task
 
@@ -490,7 +494,17 @@ class Ordering:
 class Colocation:
     """A colocation between two runtime resources."""
 
-    __slots__ = ("attribute", "dependent", "dependent_role", "id", "influence", "primary", "primary_role", "score")
+    __slots__ = (
+        "attribute",
+        "dependent",
+        "dependent_role",
+        "explicit",
+        "id",
+        "influence",
+        "primary",
+        "primary_role",
+        "score",
+    )
 
     def __init__(
         self,
@@ -504,6 +518,7 @@ class Colocation:
     ) -> None:
         """roles: those that the two have to have; any, where it is UNKNOWN."""
         self.id = colocation_id
+        self.explicit = False  # configured, as opposed to implied by a group or container
         self.dependent = dependent
         self.primary = primary
         self.score = score

@@ -39,25 +39,36 @@ def blocked(rsc: Resource) -> bool:
     return rsc.blocked or any(blocked(child) for child in rsc.children)
 
 
-def compatible(dependent: Resource, primary: Resource, current: bool, role: int = UNKNOWN) -> Resource | None:
+def compatible(
+    dependent: Resource, primary: Resource, current: bool, role: int = UNKNOWN, attribute: str = ""
+) -> Resource | None:
     """The primary's instance on the node where the dependent is, or on the best node where it could be."""
     node = dependent.location(current)
     if node is not None:
-        return _instance_on(primary, node, current, role)
+        return instance_on(primary, node, current, role, attribute)
     candidates = [
         (-(score if n.is_available() else -INFINITY), n.num_resources, n.name, n)
         for n, score in dependent.allowed.items()
     ]
     for *_, node in sorted(candidates, key=lambda c: c[:3]):
-        instance = _instance_on(primary, node, current, role)
+        instance = instance_on(primary, node, current, role, attribute)
         if instance is not None:
             return instance
     return None
 
 
-def _instance_on(primary: Resource, node: Node, current: bool, role: int) -> Resource | None:
+def instance_on(
+    primary: Resource, node: Node, current: bool, role: int = UNKNOWN, attribute: str = ""
+) -> Resource | None:
+    """Return the primary's instance on a node, or on any node with the same value of an attribute."""
     for child in instances(primary):
-        if child.location(current) is not node or blocked(child):
+        where = child.location(current)
+        is_there = where is node or (
+            attribute
+            and where
+            and colocation_value(child, where, attribute) == colocation_value(child, node, attribute)
+        )
+        if not is_there or blocked(child):
             continue
         if role == UNKNOWN or (current_role(child) if current else next_role(child)) == role:
             return child
@@ -84,3 +95,34 @@ _ATOMIC = {"running": "start", "stopped": "stop", "promoted": "promote", "demote
 def part_task(part: Resource, task: str) -> str:
     """What a collection's task is called for one of its parts: a primitive has no "running", only "start"."""
     return _ATOMIC.get(task, task) if part.variant == Variant.PRIMITIVE else task
+
+
+def inner_resource(rsc: Resource) -> Resource:
+    """Return the resource that runs in a bundle's container; for any other resource, that resource."""
+    if rsc.parent is None or rsc.parent.bundle is None:
+        return rsc
+    return next((one.child for one in rsc.parent.bundle.replicas if one.container is rsc and one.child), rsc)
+
+
+def host_of(node: Node, *, current: bool = False) -> Node | None:
+    """Return the node that hosts a guest node now or next; for any other node, that node."""
+    container = node.remote_rsc.container if node.remote_rsc is not None else None
+    if container is None:
+        return node
+    return next(iter(container.running_on), None) if current else container.assigned_to
+
+
+def node_attributes(rsc: Resource, node: Node, *, current: bool) -> dict[str, str]:
+    """Return the attributes that a resource sees on a node: the host's with container-attribute-target=host."""
+    if not node.guest or rsc.meta.get("container-attribute-target", "").lower() != "host":
+        return node.attributes
+    host = host_of(node, current=current)
+    return host.attributes if host else {}
+
+
+def colocation_value(rsc: Resource, node: Node | None, attribute: str) -> str | None:
+    """Return the attribute value by which colocations locate a resource. A bundled resource is where its host is."""
+    if node is not None and node.bundle and rsc.in_bundle() and rsc.top().is_clone():
+        node = host_of(node)
+    value = node_attributes(rsc, node, current=False).get(attribute) if node else None
+    return value and value.lower()

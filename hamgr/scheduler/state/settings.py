@@ -55,14 +55,14 @@ class ClusterOptions(Values):
         self.remove_after_stop = self.flag("remove-after-stop")
         self.startup_probes = self.flag("enable-startup-probes")
         self.start_failure_is_fatal = self.flag("start-failure-is-fatal")
-        self.placement = self.text("placement-strategy")
+        self.placement = self.choice("placement-strategy")
         action = self.text("fencing-action")
         self.stonith_action = "off" if action == "poweroff" else action
         self.priority_fencing_delay_ms = self.duration_ms("priority-fencing-delay")
         self.shutdown_lock = self.flag("shutdown-lock")
         self.shutdown_lock_limit_s = self.duration_ms("shutdown-lock-limit") // 1000
-        self.health_strategy = self.text("node-health-strategy")
-        policy = self.text("no-quorum-policy")
+        self.health_strategy = self.choice("node-health-strategy")
+        policy = self.choice("no-quorum-policy")
         policy = "suicide" if policy == "fence" else policy
         self.quorum_policy = policy if policy in ("ignore", "freeze", "demote", "suicide") else "stop"
         if policy == "suicide" and not (self.fencing and may_panic):

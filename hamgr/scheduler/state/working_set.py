@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hamgr.cib.versions import Behavior
 from hamgr.scheduler.state.directives import Directives
 from hamgr.scheduler.state.entities import Action, Node, Resource
 from hamgr.scheduler.transition import Reason
@@ -26,6 +27,9 @@ class WorkingSet:
     ) -> None:
         self.cib = cib
         self.directives = Directives(cib.directives)
+        self.behavior = Behavior(cib.decide_as)
+        # The node attributes that a rule sees where there is no node.
+        self.no_node: dict[str, str] | None = {} if self.behavior.undefined_attributes_without_node else None
         self.variants = variants or {}  # what the kinds of resources do each in their own way; unpacking needs none
         self.now = now  # seconds since the epoch
         self.options = options
@@ -51,7 +55,8 @@ class WorkingSet:
         self.legacy_fail_counts = False  # kept by resource, not by operation
         self.histories: dict[str, dict[str, model.ResourceHistory]] = {}  # by node's name and history id
         self.expired_recurring: set[int] = set()  # id() of records to be rescheduled: their failure has expired
-        self.warnings: dict[str, None] = {}  # each one once, in the order in which they were found
+        self.restart_digests: dict[tuple[Resource, Node, str, int], str] = {}  # by task and interval
+        self.warnings = dict.fromkeys(cib.warnings)  # each one once, in the order in which they were found
         self.reasons: list[Reason] = []
         self.explain = False  # whether each step of a score leaves its reason, too
 
@@ -99,7 +104,8 @@ class WorkingSet:
 
     def node(self, name: str) -> Node | None:
         """A node by its name or id."""
-        return self.nodes_by_name.get(name) or self.nodes_by_id.get(name)
+        found = self.nodes_by_name.get(name) or self.nodes_by_id.get(name)
+        return found or next((node for node in self.nodes if node.name.lower() == name.lower()), None)
 
     def node_of(self, state: model.NodeState) -> Node | None:
         """The node that a recorded state is about; None when no such node is known."""

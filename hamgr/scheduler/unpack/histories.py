@@ -11,7 +11,7 @@ from hamgr.cib.model import OpRecord, ResourceHistory
 from hamgr.scheduler.actions import resource_actions
 from hamgr.scheduler.inputs import attributes, operations
 from hamgr.scheduler.inputs.op_records import PENDING, active_range, sorted_ops
-from hamgr.scheduler.state.constants import STARTED, UNKNOWN, Variant
+from hamgr.scheduler.state.constants import STARTED, STOPPED, UNKNOWN, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.unpack import history_match, nodes, outcome
@@ -30,6 +30,8 @@ def unpack(work: WorkingSet) -> None:
     _pass(work, last=work.options.fencing)
     _stop_containers(work)
     for node in work.nodes:
+        if node.shutdown and node.remote_rsc is not None:
+            node.remote_rsc.next_role = STOPPED
         if node.remote and not node.unpacked:
             nodes.determine_remote_online(node)
 
@@ -101,7 +103,7 @@ def _unpack_resource(work: WorkingSet, node: Node, history: ResourceHistory) -> 
     saved_role = rsc.role
     rsc.role = UNKNOWN
     unpacked = UnpackedOperations(work, rsc, node)
-    ops = sorted_ops(history.ops)
+    ops = sorted_ops(history.ops, work.behavior.strict_history)
     for record in ops:
         unpack_operation(work, unpacked, record)
     _recurring_in_history(work, rsc, node, ops)
@@ -116,6 +118,7 @@ def _unpack_resource(work: WorkingSet, node: Node, history: ResourceHistory) -> 
 def _shutdown_lock(work: WorkingSet, rsc: Resource, node: Node, history: ResourceHistory) -> None:
     limit = work.options.shutdown_lock_limit_s
     if limit > 0 and work.now > history.shutdown_lock + limit:
+        resource_actions.clear_shutdown_lock(work, rsc, node)
         return
     rsc.recorded.lock_node = node
     rsc.recorded.lock_time = history.shutdown_lock
@@ -124,9 +127,9 @@ def _shutdown_lock(work: WorkingSet, rsc: Resource, node: Node, history: Resourc
 def _recurring_in_history(work: WorkingSet, rsc: Resource, node: Node, ops: list[OpRecord]) -> None:
     """Recurring operations that are running already become optional actions."""
     start, stop = active_range(ops)
-    if not node.online or start < stop:
+    if not node.online or (start < stop and not work.behavior.monitors_outlive_stop):
         return
     for index, op in enumerate(ops):
-        if index >= start and op.interval_ms and op.op_status != PENDING and not op.ended:
+        if index >= max(start, stop) and op.interval_ms and op.op_status != PENDING and not op.ended:
             key = operations.op_key(rsc.id, op.operation, op.interval_ms)
             resource_actions.make(work, rsc, key, op.operation, node, True, op.interval_ms)

@@ -7,7 +7,7 @@ partial (and may be continued), without the third dangling (and the source has t
 from __future__ import annotations
 
 from hamgr.cib.model import OpRecord
-from hamgr.scheduler.inputs.op_records import PENDING, compare_age
+from hamgr.scheduler.inputs.op_records import PENDING, compare_age, compare_age_strictly
 from hamgr.scheduler.state.constants import STARTED, STOPPED
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -24,20 +24,23 @@ def _ops(work: WorkingSet, rsc: Resource, node_name: str) -> tuple[OpRecord, ...
 
 def _find(work: WorkingSet, rsc: Resource, task: str, node_name: str, other: str, rc: int = -1) -> OpRecord | None:
     """A record of a task on a node, of a migration with a certain peer, with a certain exit code."""
-    for op in _ops(work, rsc, node_name):
-        if op.operation != task or (task == "monitor" and op.interval_ms and rc < 0):
-            continue
-        if other and other != (op.migrate_target if task == "migrate_to" else op.migrate_source):
-            continue
-        if rc >= 0 and (op.rc != rc or op.op_status != 0):
-            continue
-        return op
-    return None
+    found = [
+        op
+        for op in _ops(work, rsc, node_name)
+        if op.operation == task and other in ("", op.migrate_target if task == "migrate_to" else op.migrate_source)
+    ]
+    if work.behavior.strict_history and len(found) > 1:
+        return None
+    return next((op for op in found if rc < 0 or (op.rc == rc and op.op_status == 0)), None)
+
+
+def _is_newer(work: WorkingSet, a: OpRecord, b: OpRecord, same_node: bool) -> bool:
+    return (compare_age_strictly(a, b) if work.behavior.strict_history else compare_age(a, b, same_node)) > 0
 
 
 def _state_change_after(work: WorkingSet, rsc: Resource, node_name: str, op: OpRecord, same_node: bool) -> bool:
     return any(
-        other is not op and other.operation in _STATE_CHANGES and compare_age(other, op, same_node) > 0
+        other is not op and other.operation in _STATE_CHANGES and _is_newer(work, other, op, same_node)
         for other in _ops(work, rsc, node_name)
     )
 
@@ -55,6 +58,9 @@ def _newer_state(work: WorkingSet, rsc: Resource, node_name: str, to: OpRecord |
     event, same_node = (back or known, back is not None) if on_target else (to or known, to is not None)
     if _state_change_after(work, rsc, node_name, event, same_node):
         return True
+    if work.behavior.strict_history:
+        monitor = _find(work, rsc, "monitor", node_name, "", 7)
+        return monitor is not None and _is_newer(work, monitor, event, same_node)
     return any(
         op.operation == "monitor" and op.rc == 7 and op.op_status == 0 and compare_age(op, event, same_node) > 0
         for op in _ops(work, rsc, node_name)
@@ -63,6 +69,8 @@ def _newer_state(work: WorkingSet, rsc: Resource, node_name: str, to: OpRecord |
 
 def migrate_to_succeeded(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> None:
     """A migrate_to that worked: is the migration complete, dangling, partial or overtaken by events?"""
+    if _lacks_nodes(work, op):
+        return
     source, target = op.migrate_source or node.name, op.migrate_target
     source_newer = _state_change_after(work, rsc, source, op, True)
     back = _find(work, rsc, "migrate_from", target, source)
@@ -103,6 +111,8 @@ def _cannot_continue(rsc: Resource) -> None:
 
 def migrate_to_failed(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> None:
     """A migrate_to that failed: the resource may be active on either side."""
+    if _lacks_nodes(work, op):
+        return
     source, target = op.migrate_source or node.name, op.migrate_target
     rsc.role = STARTED
     back = _find(work, rsc, "migrate_from", target, source, 0)
@@ -116,6 +126,8 @@ def migrate_to_failed(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord)
 
 def migrate_from_failed(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> None:
     """A migrate_from that failed: the resource may still be active on the source."""
+    if _lacks_nodes(work, op):
+        return
     source, target = op.migrate_source, op.migrate_target or node.name
     rsc.role = STARTED
     to = _find(work, rsc, "migrate_to", source, target, 0)
@@ -123,3 +135,7 @@ def migrate_from_failed(work: WorkingSet, rsc: Resource, node: Node, op: OpRecor
         source_node = work.node(source)
         if source_node is not None and source_node.online:
             add_running(work, rsc, source_node, True)
+
+
+def _lacks_nodes(work: WorkingSet, op: OpRecord) -> bool:
+    return work.behavior.strict_history and not (op.migrate_source and op.migrate_target)

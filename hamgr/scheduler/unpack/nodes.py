@@ -53,6 +53,7 @@ def create_node(work: WorkingSet, name: str, node_id: str, remote: bool) -> Node
 
 def unpack_states(work: WorkingSet) -> None:
     """Take over what is recorded about nodes, and see which of them are online; of remote nodes that comes later."""
+    quorum_only = {node.name for node in work.cib.nodes if node.type == "ping"}
     for state in work.cib.node_states:
         node = work.node_of(state)
         if node is None:
@@ -66,7 +67,8 @@ def unpack_states(work: WorkingSet) -> None:
         _add_attributes(node, state)
         node.standby = is_true(node.attributes.get("standby"))
         node.maintenance = is_true(node.attributes.get("maintenance"))
-        _determine_online(work, node, state)
+        if node.name not in quorum_only:
+            _determine_online(work, node, state)
         if not work.quorum and node.online and work.options.quorum_policy == "suicide":
             fencing.fence_node(work, node, "cluster does not have quorum", priority_delay=False)
     for node in work.nodes:
@@ -78,6 +80,8 @@ def unpack_states(work: WorkingSet) -> None:
 def _add_attributes(node: Node, state: model.NodeState) -> None:
     if state.attributes:
         node.attributes.update(state.attributes)
+    for name, amount in state.utilization.items():
+        node.utilization.setdefault(name, scores.leading_int(amount))
     node.has_fail_counts = any(name.startswith("fail-count-") for name in node.attributes)
 
 
@@ -92,7 +96,7 @@ def remote_attributes(work: WorkingSet, node: Node, state: model.NodeState) -> N
     node.standby = node.standby or is_true(node.attributes.get("standby"))
     if is_true(node.attributes.get("maintenance")) or (connection is not None and not connection.managed):
         node.maintenance = True
-    discovery = node.attributes.get("resource-discovery")
+    discovery = node.attributes.get("resource-discovery-enabled")
     if discovery is not None and not is_true(discovery) and (node.guest or work.options.fencing):
         node.discovery_enabled = False
 
@@ -128,6 +132,12 @@ def _terminate_requested(node: Node) -> bool:
     return is_true(text) or (text[:1].isdigit() and text[0] != "0")
 
 
+def _pending_too_long(work: WorkingSet, state: model.NodeState) -> bool:
+    if not (work.behavior.fences_pending_nodes and state.in_ccm and state.member_since) or state.crmd:
+        return False
+    return 0 < work.options.duration_ms("node-pending-timeout") <= (work.now - state.member_since) * 1000
+
+
 def _online_with_fencing(work: WorkingSet, node: Node, state: model.NodeState) -> bool:
     in_cluster = bool(state.in_ccm)
     terminate = _terminate_requested(node)
@@ -141,7 +151,9 @@ def _online_with_fencing(work: WorkingSet, node: Node, state: model.NodeState) -
     elif state.join == "banned":
         reason = "peer failed Pacemaker membership criteria"
     elif not terminate and expected == "down":
-        if in_cluster or state.crmd:
+        if _pending_too_long(work, state):
+            reason = "peer pending timed out on joining the process group"
+        elif in_cluster or state.crmd:
             node.standby = node.pending = True
     elif terminate and state.join == "down" and not in_cluster and not state.crmd:
         return False

@@ -131,11 +131,12 @@ def add_running(work: WorkingSet, rsc: Resource, node: Node, failed: bool) -> No
         node.running.append(rsc)
         _priority_to_node(rsc, node, failed)
         if node.maintenance:
+            rsc.maintenance |= work.behavior.propagates_unmanaged_state
             rsc.managed = False
     if not rsc.managed:
         node_scores.prefer(work, rsc, node, INFINITY, "not-managed")
         parent = rsc.parent
-        while parent is not None and node.online:
+        while parent is not None and (node.online or work.behavior.propagates_unmanaged_state):
             # Counted once for each unmanaged part: to its clone, the instance then looks like one active on several.
             parent.running_on.append(node)
             parent = parent.parent

@@ -25,7 +25,7 @@ def _agent_of(config: model.Resource) -> model.Agent | None:
 
 
 def _meta(work: WorkingSet, rsc: Resource, config: model.Resource) -> dict[str, str]:
-    context = rules.Context(now=work.now, agent=_agent_of(config))
+    context = rules.Context(now=work.now, attributes=work.no_node, agent=_agent_of(config))
     table = rules.values(config.meta, context)
     ancestor = rsc.parent
     while ancestor is not None:
@@ -55,6 +55,12 @@ def begin(work: WorkingSet, config: model.Resource, parent: Resource | None, suf
     rsc.meta = _meta(work, rsc, config)
     if isinstance(config, model.Primitive):
         rsc.primitive = config
+    if (
+        rsc.is_clone()
+        and work.behavior.node_max_implies_unique
+        and _instance_count(rsc.meta, ("clone-node-max",), 1) > 1
+    ):
+        rsc.meta.setdefault("globally-unique", "true")
     rsc.settings = _settings(work, rsc, config)
     if rsc.settings.fence_device:
         work.have_stonith_resource = True
@@ -91,7 +97,7 @@ def _settings(work: WorkingSet, rsc: Resource, config: model.Resource) -> Resour
         own_params=() if isinstance(config, model.Bundle) else config.params,
         stickiness=0 if stickiness == "default" else scores.parse(stickiness),
         migration_threshold=failures if failures >= 0 else INFINITY,
-        multiple_active=meta.get("multiple-active", "stop_start"),
+        multiple_active=meta.get("multiple-active", "stop_start").lower(),
         restart_type_restart=meta.get("restart-type") == "restart",
         needs={"nothing": Needs.NOTHING, "quorum": Needs.QUORUM}.get(requires, Needs.FENCING),
         needs_unfencing=requires == "unfencing",
@@ -140,7 +146,7 @@ def _forced_anonymous(clone: Resource) -> bool:
 
 def _requires(work: WorkingSet, rsc: Resource, fence_device: bool, is_remote: bool) -> str:
     """What has to be true before it may start: nothing, quorum, fencing or unfencing."""
-    value = rsc.meta.get("requires", "")
+    value = rsc.meta.get("requires", "").lower()
     options = work.options
     if value == "unfencing" and (fence_device or not options.fencing):
         value = ""

@@ -7,6 +7,8 @@ operations tell about them in `histories`.
 from __future__ import annotations
 
 from hamgr.cib import model, rules
+from hamgr.cib.schema_upgrade import upgrade_schema
+from hamgr.cib.versions import Behavior
 from hamgr.scheduler.actions import failures
 from hamgr.scheduler.inputs import attributes
 from hamgr.scheduler.state.constants import Variant
@@ -22,20 +24,27 @@ if TYPE_CHECKING:
 
 def read_options(cib: model.Cib, now: int) -> ClusterOptions:
     """The cluster options in force."""
+    behavior = Behavior(cib.decide_as)
     return ClusterOptions(
-        rules.values(cib.options, rules.Context(now=now), first_id="cib-bootstrap-options"),
+        behavior.option_defaults | rules.values(cib.options, rules.Context(now=now), first_id="cib-bootstrap-options"),
         may_panic=cib.have_quorum or cib.no_quorum_panic,
-        enable_unfencing=any(_provides_unfencing(r) for r in cib.resources),
+        enable_unfencing=_uses_unfencing(cib, behavior),
     )
 
 
-def _provides_unfencing(resource: model.Resource) -> bool:
-    sets = list(resource.meta)
+def _uses_unfencing(cib: model.Cib, behavior: Behavior) -> bool:
+    sets = [one for resource in cib.resources for one in _meta_sets(resource)]
+    wanted = {("provides", "unfencing")}
+    if behavior.tracks_unfencing_devices:
+        sets += cib.rsc_defaults
+        wanted.add(("requires", "unfencing"))
+    return any(wanted.intersection(one.pairs) for one in sets)
+
+
+def _meta_sets(resource: model.Resource) -> tuple[model.NvSet, ...]:
     if isinstance(resource, model.Group):
-        sets += [s for m in resource.members for s in m.meta]
-    elif isinstance(resource, model.Clone):
-        return _provides_unfencing(resource.member) or any(("provides", "unfencing") in s.pairs for s in sets)
-    return any(("provides", "unfencing") in s.pairs for s in sets)
+        return (*resource.meta, *(one for member in resource.members for one in member.meta))
+    return resource.meta + _meta_sets(resource.member) if isinstance(resource, model.Clone) else resource.meta
 
 
 def unpack(cib: model.Cib, now: int, variants: Mapping[int, VariantMethods] | None = None) -> WorkingSet:
@@ -43,8 +52,10 @@ def unpack(cib: model.Cib, now: int, variants: Mapping[int, VariantMethods] | No
 
     ``variants`` is the table of what the stages after this one do for each kind of resource.
     """
+    if Behavior(cib.decide_as).upgrades_schema:
+        cib = upgrade_schema(cib)
     work = WorkingSet(cib, now, read_options(cib, now), variants)
-    work.legacy_fail_counts = failures.version(cib.crm_feature_set) < (3, 0, 13)
+    work.legacy_fail_counts = work.behavior.legacy_fail_counts and failures.version(cib.crm_feature_set) < (3, 0, 13)
     # A watchdog makes lost nodes fence themselves, so no device is needed.
     work.have_stonith_resource = work.options.have_watchdog
     for node in cib.nodes:
@@ -61,6 +72,7 @@ def unpack(cib: model.Cib, now: int, variants: Mapping[int, VariantMethods] | No
 def _add_node(work: WorkingSet, config: model.Node) -> None:
     node = nodes.create_node(work, config.name, config.id or config.name, config.type == "remote")
     context = rules.Context(now=work.now, attributes=node.attributes)
+    node.weight = config.score
     node.permanent = rules.values(config.attributes, context)
     node.utilization = attributes.utilization(config.utilization, context)
     node.attributes.update(node.permanent)

@@ -11,6 +11,7 @@ from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import digest_check, failures, fencing, remote_connections, resource_actions
 from hamgr.scheduler.inputs import operations
 from hamgr.scheduler.inputs.op_records import (
+    CANCELLED,
     DEGRADED,
     DEGRADED_PROMOTED,
     DONE,
@@ -44,11 +45,21 @@ from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.unpack import migration_history
 from hamgr.scheduler.unpack.outcome import UnpackedOperations
 
+_STATE_ACTIONS = frozenset(("monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from", "asyncmon"))
+
+
+def _affects_state(work: WorkingSet, op: OpRecord) -> bool:
+    if not PENDING <= op.op_status <= NO_SECRETS:
+        return False
+    if work.behavior.strict_history:
+        return op.operation in _STATE_ACTIONS and op.op_status != CANCELLED and 0 <= op.rc <= 255
+    return op.operation not in ("notify", "meta-data")
+
 
 def unpack_operation(work: WorkingSet, unpacked: UnpackedOperations, op: OpRecord) -> None:
     """Let one operation act on what is known so far; operations are to be given from the oldest to the newest."""
     rsc, node = unpacked.rsc, unpacked.node
-    if not PENDING <= op.op_status <= NO_SECRETS or op.operation in ("notify", "meta-data"):
+    if not _affects_state(work, op):
         return
     expired = _check_expiry(work, rsc, node, op)
     expected = failures.target_rc(op)
@@ -64,13 +75,21 @@ def unpack_operation(work: WorkingSet, unpacked: UnpackedOperations, op: OpRecor
         if node.online and not node.unclean:
             work.expired_recurring.add(id(op))
             return
-    if masked_probe(op):
+    if masked_probe(op) and not (rsc.in_bundle() and work.behavior.bundled_probes_can_fail):
         _update_role(unpacked, op, NOT_INSTALLED if rsc.in_bundle() else rc)
         work.failed.append((rsc, node, op))
         node_scores.ban(work, _ban_target(rsc), node, "masked-probe-failure")
         return
+    _apply_result(work, unpacked, op, rc, status, expected)
+
+
+def _apply_result(
+    work: WorkingSet, unpacked: UnpackedOperations, op: OpRecord, rc: int, status: int, expected: int
+) -> None:
+    rsc, node = unpacked.rsc, unpacked.node
     if status == PENDING:
-        _pending(work, rsc, node, op)
+        if not (work.behavior.failure_supersedes_pending and _has_failed_since(op, unpacked.last_failure)):
+            _pending(work, rsc, node, op)
     elif status == DONE:
         _update_role(unpacked, op, rc)
     elif status == EXEC_NOT_INSTALLED:
@@ -83,8 +102,15 @@ def unpack_operation(work: WorkingSet, unpacked: UnpackedOperations, op: OpRecor
         connection = node.remote_rsc
         if connection is not None and connection.managed:
             connection.failed = connection.recorded.stop_required = True
+        _failure(work, unpacked, op, rc, status, expected)
     elif status in (ERROR, ERROR_HARD, ERROR_FATAL, TIMEOUT, NOT_SUPPORTED, INVALID, NOT_CONNECTED):
         _failure(work, unpacked, op, rc, status, expected)
+
+
+def _has_failed_since(op: OpRecord, failure: OpRecord | None) -> bool:
+    if failure is None or (failure.operation, failure.interval_ms) != (op.operation, op.interval_ms):
+        return False
+    return failure.last_rc_change >= op.last_rc_change
 
 
 def _ban_target(rsc: Resource) -> Resource:
@@ -197,11 +223,19 @@ def _remap(
         return rc, ERROR_HARD
     if status not in (DONE, ERROR):
         return rc, status
-    if expected >= 0:
+    if expected >= 0 or work.behavior.strict_history:
         status = DONE if rc == expected else ERROR
     if rc == NOT_RUNNING and expired and rc != op.rc:
         # A masked failure that no longer counts says nothing about the resource.
         return rc, status
+    inert = expired and work.behavior.expired_results_are_inert
+    if (
+        inert
+        and rc != expected
+        and (rc in (RUNNING_PROMOTED, FAILED_PROMOTED) or op.operation == "stop")
+        and rc != NOT_RUNNING
+    ):
+        return rc, ERROR
     if rc in (OK, NOT_RUNNING, RUNNING_PROMOTED, FAILED_PROMOTED):
         return rc, _told_state(unpacked, op, rc, status, expected)
     return rc, _told_trouble(work, unpacked, op, rc)

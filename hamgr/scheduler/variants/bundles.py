@@ -170,11 +170,13 @@ def _assign_replica(work: WorkingSet, replica: Replica, preferred: Node | None) 
 
 def _pair(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
     """Colocate an instance of a clone or bundle with the container that will be where it can be."""
-    container = parts.compatible(dependent, primary, False)
+    node = dependent.location(current=False)
+    host = parts.host_of(node) if node and node.bundle and work.behavior.colocation_roles_everywhere else None
+    container = parts.instance_on(primary, host, False) if host else parts.compatible(dependent, primary, False)
     if container is not None:
         work.variants[dependent.variant].apply_colocation(work, dependent, container, constraint, True)
     elif constraint.score >= INFINITY:
-        assignment.set_assigned(work, dependent, None, True)
+        assignment.keep_down(work, dependent)
 
 
 def _ready(replica: Replica, constraint: Colocation) -> bool:

@@ -12,7 +12,7 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import orderings, resource_actions
 from hamgr.scheduler.constraints import unpack_constraints
-from hamgr.scheduler.placement import assignment, colocation_scores
+from hamgr.scheduler.placement import assignment, colocation_lists, colocation_scores, preferences
 from hamgr.scheduler.state.constants import (
     O_IMPLIES_FIRST_PRINTED,
     O_IMPLIES_THEN_PRINTED,
@@ -40,11 +40,11 @@ class CloneMethods:
         if rsc.settings.promotable:
             promotion.add_scores(work, rsc)
         rsc.placing.allocating = True
-        for constraint in colocation_scores.with_primaries(rsc):
+        for constraint in colocation_lists.with_primaries(work, rsc):
             work.variants[constraint.primary.variant].assign(work, constraint.primary, preferred)
-        for constraint in colocation_scores.with_dependents(rsc):
+        for constraint in colocation_lists.with_dependents(work, rsc):
             if colocation_scores.has_influence(constraint) and draws_the_role(rsc, constraint):
-                colocation_scores.add_dependent_scores(work, rsc, constraint, positive=True)
+                preferences.add_dependent_scores(work, rsc, constraint, positive=True)
         sort_instances(rsc.children, lambda a, b: compare_instances(work, a, b))
         distribute(work, rsc, rsc.children, data.clone_max, data.clone_node_max)
         if rsc.settings.promotable:
@@ -57,7 +57,8 @@ class CloneMethods:
         for child in rsc.children:
             work.variants[child.variant].create_actions(work, child)
         create_pseudo_actions(work, rsc, rsc.children)
-        _order_required(rsc)
+        if not work.behavior.orders_all_instance_pairs:
+            _order_required(rsc)
         if rsc.settings.promotable:
             promotion.create_actions(work, rsc)
 
@@ -87,17 +88,16 @@ class CloneMethods:
             orderings.order_tasks(work, rsc, "running", rsc, "promote", O_RUNNABLE_LEFT)
         if rsc.clone.ordered:
             rsc.children.sort(key=number)
-        last: Resource | None = None
-        for child in rsc.children:
+        for index, child in enumerate(rsc.children):
             work.variants[child.variant].internal_constraints(work, child)
             orderings.order_starts(work, rsc, child, O_RUNNABLE_LEFT | O_IMPLIES_FIRST_PRINTED)
             orderings.order_tasks(work, child, "start", rsc, "running", O_IMPLIES_THEN_PRINTED)
             orderings.order_stops(work, rsc, child, O_IMPLIES_FIRST_PRINTED)
             orderings.order_tasks(work, child, "stop", rsc, "stopped", O_IMPLIES_THEN_PRINTED)
-            if rsc.clone.ordered and last is not None:
-                orderings.order_starts(work, last, child, O_OPTIONAL)
-                orderings.order_stops(work, child, last, O_OPTIONAL)
-            last = child
+            earlier = rsc.children[:index] if rsc.clone.ordered else []
+            for other in earlier if work.behavior.orders_all_instance_pairs else earlier[-1:]:
+                orderings.order_starts(work, other, child, O_OPTIONAL)
+                orderings.order_stops(work, child, other, O_OPTIONAL)
         if rsc.settings.promotable:
             promotion.internal_constraints(work, rsc)
 
@@ -108,10 +108,10 @@ class CloneMethods:
             return
         if primary.settings.promotable and constraint.primary_role != UNKNOWN:
             if dependent.placing.provisional:
-                promotion.place_with(dependent, primary, constraint)
+                promotion.place_with(work, dependent, primary, constraint)
                 return
             if constraint.dependent_role == PROMOTED:
-                promotion.prioritize_with(dependent, primary, constraint)
+                promotion.prioritize_with(work, dependent, primary, constraint)
                 return
         if _interleaved(constraint):
             instance = compatible(dependent, primary, False)

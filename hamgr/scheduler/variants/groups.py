@@ -6,12 +6,14 @@ members plus pseudo-actions (start, running, stop, stopped) that stand for the w
 
 from __future__ import annotations
 
+from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import action_relations, orderings, resource_actions
 from hamgr.scheduler.constraints import colocations, unpack_constraints
-from hamgr.scheduler.placement import colocation_scores
+from hamgr.scheduler.placement import colocation_lists, colocation_scores
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import (
+    O_IMPLIES_FIRST,
     O_IMPLIES_FIRST_PRINTED,
     O_IMPLIES_THEN,
     O_IMPLIES_THEN_PRINTED,
@@ -37,14 +39,10 @@ class GroupMethods:
             rsc.placing.provisional = False
             return None
         rsc.placing.allocating = True
-        first, last = rsc.children[0], rsc.children[-1]
+        first = rsc.children[0]
         rsc.role = first.role
-        first.placing.with_primaries = first.placing.with_primaries + colocation_scores.with_primaries(rsc)
-        rsc.placing.with_primaries = []
-        last.placing.with_dependents = last.placing.with_dependents + colocation_scores.with_dependents(rsc)
-        rsc.placing.with_dependents = []
+        mandatory = [] if work.behavior.inherited_colocations else _hand_over_colocations(work, rsc)
         node: Node | None = None
-        mandatory = [c for c in first.placing.with_primaries if c.score >= INFINITY and c.dependent is not first]
         held = True
         for member in rsc.children:
             if not held:
@@ -122,6 +120,8 @@ class GroupMethods:
         elif last is not None:
             orderings.order_tasks(work, last, "start", member, "start", up)
             orderings.order_tasks(work, member, "stop", last, "stop", O_OPTIONAL | O_RESTART)
+            if member.running_on and not last.running_on and work.behavior.group_stops_before_earlier_start:
+                orderings.order_tasks(work, member, "stop", last, "start", O_IMPLIES_FIRST | O_RUNNABLE_LEFT)
             if promotable:
                 orderings.order_tasks(work, last, "promote", member, "promote", up)
                 orderings.order_tasks(work, member, "demote", last, "demote", O_OPTIONAL)
@@ -133,7 +133,11 @@ class GroupMethods:
             members = dependent.children[:1] if dependent.settings.colocated else dependent.children
             if dependent.settings.colocated or constraint.score < INFINITY:
                 for member in members:
+                    before = member.priority
                     work.variants[member.variant].apply_colocation(work, member, primary, constraint, True)
+                    if work.behavior.colocation_roles_everywhere and member.priority != before:
+                        gain = member.priority if abs(member.priority) >= INFINITY else member.priority - before
+                        dependent.priority = scores.add(dependent.priority, gain)
             return
         if primary.placing.provisional or not primary.children:
             return
@@ -154,7 +158,7 @@ class GroupMethods:
         first, last = rsc.children[0], rsc.children[-1]
         merged = work.variants[first.variant].add_scores(work, first, table, attribute, factor, mode)
         # What is with the group counts from when the group is assigned: its last member has taken that over then.
-        constraints = colocation_scores.with_dependents(last)
+        constraints = colocation_lists.with_dependents(work, last)
         merged = colocation_scores.add_scores_of(work, rsc, constraints, table, merged, factor, mode)
         rsc.placing.merging = False
         return merged
@@ -203,3 +207,12 @@ class GroupMethods:
     def add_to_graph(self, work: WorkingSet, rsc: Resource) -> None:
         for member in rsc.children:
             work.variants[member.variant].add_to_graph(work, member)
+
+
+def _hand_over_colocations(work: WorkingSet, group: Resource) -> list[Colocation]:
+    """Move a group's colocations to its first and last members. Return the mandatory ones that the group follows."""
+    first, last = group.children[0], group.children[-1]
+    first.placing.with_primaries = first.placing.with_primaries + colocation_lists.with_primaries(work, group)
+    last.placing.with_dependents = last.placing.with_dependents + colocation_lists.with_dependents(work, group)
+    group.placing.with_primaries, group.placing.with_dependents = [], []
+    return [c for c in first.placing.with_primaries if c.score >= INFINITY and c.dependent is not first]

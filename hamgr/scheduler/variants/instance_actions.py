@@ -20,16 +20,16 @@ from hamgr.scheduler.state.constants import (
     Variant,
 )
 from hamgr.scheduler.state.entities import Action, Node, Resource
-from hamgr.scheduler.state.parts import compatible, instances, part_task
+from hamgr.scheduler.state.parts import compatible, inner_resource, instances, part_task
 from hamgr.scheduler.state.working_set import WorkingSet
 
 
 def create_pseudo_actions(work: WorkingSet, rsc: Resource, parts: list[Resource]) -> None:
     """A clone's start, running, stop and stopped."""
-    status = {"start": False, "stop": False, "active": False}
-    for child in parts:
-        _pseudo_status(child, status)
-    starting, stopping, active = status["start"], status["stop"], status["active"]
+    leaves = [leaf for child in parts for leaf in child.leaves()]
+    changes = [(_will(leaf, "start", RUNNABLE), _will(leaf, "stop", RUNNABLE | PSEUDO)) for leaf in leaves]
+    starting, stopping = any(starts for starts, _ in changes), any(stops for _, stops in changes)
+    active = any(leaf.running_on for leaf in leaves)
     resource_actions.rsc_pseudo(work, rsc, "start", not starting)
     running = resource_actions.rsc_pseudo(work, rsc, "running", not starting, runnable=False)
     running.priority = INFINITY
@@ -37,25 +37,17 @@ def create_pseudo_actions(work: WorkingSet, rsc: Resource, parts: list[Resource]
     stop = resource_actions.rsc_pseudo(work, rsc, "stop", not stopping)
     stopped = resource_actions.rsc_pseudo(work, rsc, "stopped", not stopping)
     stopped.priority = INFINITY
-    stop.flags |= MIGRATE_RUNNABLE
+    if not (work.behavior.clone_restart_prevents_migration and (True, True) in changes):
+        stop.flags |= MIGRATE_RUNNABLE
     if rsc.settings.notify and rsc.is_clone():
         notifications.add_pseudo_actions(work, rsc, "start", "stop")
 
 
-def _pseudo_status(rsc: Resource, status: dict[str, bool]) -> None:
-    for child in rsc.children:
-        _pseudo_status(child, status)
-    if rsc.children:
-        return
-    if rsc.running_on:
-        status["active"] = True
-    for action in rsc.action_list:
-        if action.flags & OPTIONAL or not action.flags & (PSEUDO | RUNNABLE):
-            continue
-        if action.task == "stop":
-            status["stop"] = True
-        elif action.task == "start" and action.flags & RUNNABLE:
-            status["start"] = True
+def _will(rsc: Resource, task: str, flags: int) -> bool:
+    """Return whether a resource has a required action for a task with one of these flags."""
+    return any(
+        action.task == task and action.flags & flags and not action.flags & OPTIONAL for action in rsc.action_list
+    )
 
 
 def _part_action_task(part: Resource, action: Action) -> str:
@@ -136,9 +128,12 @@ def _update_interleaved(
                 # Nothing to pair with where it would run, so it must not run.
                 changed |= action_relations.THEN if assignment.keep_down(work, child) else 0
             continue
-        # Of a bundle, these are its containers' actions; what is inside of them is not paired.
-        first_child_action = resource_actions.find_task(partner, _part_action_task(partner, first), node)
-        then_action = resource_actions.find_task(child, part_task(child, then.task), node)
+        first_child_action = _paired_action(
+            work, partner, _part_action_task(partner, first), node, first.task not in ("stop", "stopped")
+        )
+        then_action = _paired_action(
+            work, child, part_task(child, then.task), node, then.task.startswith(("promote", "demote"))
+        )
         if first_child_action is None or then_action is None:
             continue
         if orderings.order(first_child_action, then_action, type_):
@@ -153,3 +148,9 @@ def _update_interleaved(
             type_,
         )
     return changed
+
+
+def _paired_action(work: WorkingSet, instance: Resource, task: str, node: Node | None, inside: bool) -> Action | None:
+    """Return an instance's action to interleave. inside: for a container, that of the resource in it."""
+    rsc = inner_resource(instance) if inside and work.behavior.interleaves_bundled_resources else instance
+    return resource_actions.find_task(rsc, task, node if rsc is instance else None)

@@ -5,9 +5,11 @@ What `clones`, `bundles` and `promotion` have in common, of "Clones" and "Bundle
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from hamgr.cib.instances import RELUCTANT
 from hamgr.cib.scores import INFINITY
-from hamgr.scheduler.placement import assignment, colocation_scores, node_scores
+from hamgr.scheduler.placement import assignment, colocation_lists, colocation_scores, node_scores, preferences
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
@@ -66,16 +68,18 @@ def compare_instances(work: WorkingSet, a: Resource, b: Resource) -> int:
 
 
 def _compare_by_colocation(work: WorkingSet, a: Resource, b: Resource, node_a: Node, node_b: Node) -> int:
+    if work.behavior.inherited_colocations:
+        return preferences.score_by_colocations(work, b, node_b) - preferences.score_by_colocations(work, a, node_a)
     parent = a.parent
     assert parent is not None
     sums = []
     for rsc in (a, b):
         table: NodeScores = {node_a: node_a.weight, node_b: node_b.weight}
-        for constraint in colocation_scores.with_primaries(parent):
+        for constraint in colocation_lists.with_primaries(work, parent):
             table = work.variants[constraint.primary.variant].add_scores(
                 work, constraint.primary, table, constraint.attribute, constraint.score / INFINITY, 0
             )
-        for constraint in colocation_scores.with_dependents(parent):
+        for constraint in colocation_lists.with_dependents(work, parent):
             if colocation_scores.has_influence(constraint, rsc):
                 table = work.variants[constraint.dependent.variant].add_scores(
                     work, constraint.dependent, table, constraint.attribute, constraint.score / INFINITY, MERGE_POSITIVE
@@ -98,13 +102,16 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
         _keep_places(work, rsc, children, counts, min(optimal, per_host), maximum < available, per_host)
         # They get the places that are left: two that have one between them would take it from each other for ever.
         driven_off = [child for child in children if child.running_on and not _is_allowed(child, child.running_on[0])]
-        driven_off += [each for each in children if (at := _place_of(each)) and _is_in_the_way(rsc, each, at)]
+        driven_off += [each for each in children if (at := _place_of(each)) and _is_in_the_way(work, rsc, each, at)]
         children = sorted(children, key=lambda child: child in driven_off)
     assigned = sum(counts.values())
     for child in children:
         if assigned >= maximum:
             break
         if not child.running_on or not child.placing.provisional or child.failed or child in driven_off:
+            continue
+        if work.behavior.instances_reserve_better_nodes:
+            assigned += _keep_instance(work, rsc, child, counts, _Limits(optimal, per_host, maximum - assigned))
             continue
         node = child.running_on[0]
         if (
@@ -122,6 +129,45 @@ def distribute(work: WorkingSet, rsc: Resource, children: list[Resource], maximu
             node_scores.ban_everywhere(work, child, "clone-max")
         elif _assign_instance(work, rsc, child, None, counts, maximum < available, per_host):
             assigned += 1
+
+
+class _Limits(NamedTuple):
+    even_share: int  # instances per node if they are spread evenly
+    per_host: int
+    unassigned: int
+
+
+def _keep_instance(
+    work: WorkingSet, clone: Resource, child: Resource, counts: dict[Node, int], limits: _Limits
+) -> bool:
+    """Assign an instance to its current node if enough other instances remain to fill every better node."""
+    node = child.current_node()
+    if (
+        node is None
+        or not node.is_available()
+        or child.allowed.get(node, -1) < 0
+        or counts.get(node, 0) >= limits.even_share
+        or child.placing.allocating
+    ):
+        return False
+    saved = {part: dict(part.allowed) for part in child.with_descendants()}
+    reserved = dict(counts)
+    for _ in range(limits.unassigned):
+        first_reason = len(work.reasons)
+        _ban_unusable_nodes(work, clone, child, reserved, limits.per_host, [])
+        chosen = assignment.assign_tentatively(work, child, node)
+        if chosen is node:
+            counts[node] = counts.get(node, 0) + 1
+            return True
+        ids = {part.id for part in saved}
+        work.reasons[first_reason:] = [one for one in work.reasons[first_reason:] if one.resource not in ids]
+        for part, table in saved.items():
+            part.allowed = dict(table)
+            assignment.unassign(work, part)
+        if chosen is None:
+            break
+        reserved[chosen] = reserved.get(chosen, 0) + 1
+    return False
 
 
 def _keep_places(
@@ -142,10 +188,18 @@ def _keep_places(
     staying: dict[Resource, Node] = {}
     for child in sorted(children, key=lambda child: not _is_whole(child)):
         node = _place_of(child)
-        if node is not None and list(staying.values()).count(node) < optimal and not _is_in_the_way(clone, child, node):
+        if (
+            node is not None
+            and list(staying.values()).count(node) < optimal
+            and not _is_in_the_way(work, clone, child, node)
+        ):
             staying[child] = node
     for child, node in list(staying.items()):  # but for one that has to join another for the role
-        if (needed := _nodes_for_the_role(clone, child)) and node not in needed and set(staying.values()) >= {*needed}:
+        if (
+            (needed := _nodes_for_the_role(work, clone, child))
+            and node not in needed
+            and set(staying.values()) >= {*needed}
+        ):
             del staying[child]
     may_leave, all_whole = len(set(staying.values())) == len(children), all(map(_is_whole, children))
     for child, node in reversed(staying.items()) if may_leave else staying.items():
@@ -188,6 +242,22 @@ def _ban_instance(rsc: Resource, node: Node) -> None:
             part.allowed[node] = -INFINITY
 
 
+def _ban_unusable_nodes(
+    work: WorkingSet, clone: Resource, child: Resource, counts: dict[Node, int], per_host: int, shared: list[Node]
+) -> None:
+    """Ban an instance from nodes that are unavailable or full. shared: nodes that may exceed the limit."""
+    for node in list(child.allowed):
+        if (
+            child.orphan
+            or not node.is_available()
+            or clone.allowed.get(node, -INFINITY) < 0
+            or (counts.get(node, 0) >= per_host and node not in shared)
+        ):
+            _ban_instance(child, node)
+            if work.explain and counts.get(node, 0) >= per_host:
+                work.because("clone-node-max", child, node, score=-INFINITY)
+
+
 def _assign_instance(
     work: WorkingSet,
     clone: Resource,
@@ -201,23 +271,15 @@ def _assign_instance(
         return child.assigned_to is not None
     if child.placing.allocating:
         return False
-    _copy_colocations(clone, child, all_colocations)
-    for_the_role = _nodes_for_the_role(clone, child)
+    if not work.behavior.inherited_colocations:
+        _copy_colocations(work, clone, child, all_colocations)
+    for_the_role = _nodes_for_the_role(work, clone, child)
     _draw_to_the_role(work, child, for_the_role)
     # Beside one that cannot be promoted, if need be. They part afterwards; changing places may never come to an end.
     shared = for_the_role if all(counts.get(node, 0) >= per_host for node in for_the_role) else []
     if preferred is not None and child.allowed.get(preferred, -INFINITY) < 0:
         return False
-    for node in list(child.allowed):
-        if (
-            child.orphan
-            or not node.is_available()
-            or clone.allowed.get(node, -INFINITY) < 0
-            or (counts.get(node, 0) >= per_host and node not in shared)
-        ):
-            _ban_instance(child, node)
-            if work.explain and counts.get(node, 0) >= per_host:
-                work.because("clone-node-max", child, node, score=-INFINITY)
+    _ban_unusable_nodes(work, clone, child, counts, per_host, shared)
     backup = dict(child.allowed)
     chosen = work.variants[child.variant].assign(work, child, preferred)
     # Pacemaker leaves a group where it has gone then, and does not count it there.
@@ -245,11 +307,11 @@ def draws_the_role(clone: Resource, constraint: Colocation) -> bool:
     return constraint.primary_role == PROMOTED and not is_preference(clone, constraint)
 
 
-def binding_the_role(clone: Resource) -> list[Colocation]:
+def binding_the_role(work: WorkingSet, clone: Resource) -> list[Colocation]:
     """The mandatory colocations of a replicated set's role, with what has been assigned."""
     if not clone.is_replicated_set():
         return []
-    of_role = (each for each in colocation_scores.with_primaries(clone) if each.dependent_role == PROMOTED)
+    of_role = (each for each in colocation_lists.with_primaries(work, clone) if each.dependent_role == PROMOTED)
     return [each for each in of_role if abs(each.score) >= INFINITY and not each.primary.placing.provisional]
 
 
@@ -295,12 +357,12 @@ def _may_run(instance: Resource) -> bool:
     return any(node.is_available() and _is_allowed(instance, node) for node in instance.allowed)
 
 
-def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
+def _nodes_for_the_role(work: WorkingSet, clone: Resource, child: Resource) -> list[Node]:
     """Where an instance of a replicated set should go, since the role can be nowhere else and no other is there.
 
     With Pacemaker the role can go without an instance there for ever.
     """
-    binding = binding_the_role(clone)
+    binding = binding_the_role(work, clone)
     if not binding or child not in (candidates := _candidates(clone)):
         return []
     is_new = not any(each.running_on for each in clone.children)
@@ -313,12 +375,12 @@ def _nodes_for_the_role(clone: Resource, child: Resource) -> list[Node]:
     return [node for node in nodes if places.isdisjoint(nodes) and node.is_available() and _is_allowed(child, node)]
 
 
-def _is_in_the_way(clone: Resource, child: Resource, node: Node) -> bool:
+def _is_in_the_way(work: WorkingSet, clone: Resource, child: Resource, node: Node) -> bool:
     """Whether an instance that cannot be promoted is on the only node where another one could, and takes room there."""
     takes_room = any(part.utilization for part in child.leaves())
-    if not takes_room or not binding_the_role(clone) or child in (candidates := _candidates(clone)):
+    if not takes_room or not binding_the_role(work, clone) or child in (candidates := _candidates(clone)):
         return False
-    return any(_nodes_for_the_role(clone, each) == [node] and node not in each.running_on for each in candidates)
+    return any(_nodes_for_the_role(work, clone, each) == [node] and node not in each.running_on for each in candidates)
 
 
 def _draw_to_the_role(work: WorkingSet, child: Resource, nodes: list[Node]) -> None:
@@ -332,15 +394,15 @@ def _draw_to_the_role(work: WorkingSet, child: Resource, nodes: list[Node]) -> N
         node_scores.prefer(work, child, node, INFINITY - 1, "for-the-role")
 
 
-def _copy_colocations(clone: Resource, child: Resource, everything: bool) -> None:
+def _copy_colocations(work: WorkingSet, clone: Resource, child: Resource, everything: bool) -> None:
     """Instances take part in their clone's colocations; where every node gets one, preferences do not matter."""
     stays = clone.is_replicated_set() and _is_whole(child) and _place_of(child) is not None
-    for constraint in colocation_scores.with_primaries(clone):
+    for constraint in colocation_lists.with_primaries(work, clone):
         if stays and constraint.dependent_role == PROMOTED == parts.current_role(child):
             continue  # the role goes first
         if everything or constraint.score < 0 or constraint.score == INFINITY:
             child.placing.with_primaries.append(constraint)
-    for constraint in colocation_scores.with_dependents(clone):
+    for constraint in colocation_lists.with_dependents(work, clone):
         shuns_a_role = constraint.primary_role in (PROMOTED, UNPROMOTED) and constraint.score < 0
         if stays and (shuns_a_role or is_preference(clone, constraint)):
             continue  # no reason to move a disk: the role can go elsewhere, or the dependent

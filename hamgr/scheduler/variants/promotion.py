@@ -8,7 +8,7 @@ from __future__ import annotations
 from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import notifications, orderings, resource_actions
-from hamgr.scheduler.placement import colocation_scores
+from hamgr.scheduler.placement import colocation_lists, colocation_scores, preferences
 from hamgr.scheduler.state import parts
 from hamgr.scheduler.state.constants import (
     MERGE_OPTIONAL,
@@ -26,10 +26,6 @@ from hamgr.scheduler.state.entities import Colocation, Node, Resource
 from hamgr.scheduler.state.parts import member_called, strip_instance
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.variants import instance_assignment
-
-TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 # --- scores -------------------------------------------------------------------------------------------
 
@@ -59,20 +55,13 @@ def promotion_score(work: WorkingSet, rsc: Resource, node: Node) -> int | None:
         return None
     if (rsc.id, node.name) in work.directives.forbidden_promotions:
         return -INFINITY
-    attributes = _attributes(rsc, node)
+    attributes = parts.node_attributes(
+        rsc, node, current=rsc.placing.provisional or not work.behavior.promotion_score_from_next_host
+    )
     text = attributes.get(f"master-{rsc.clone_name or rsc.id}")
     if text is None and not rsc.settings.unique:
         text = attributes.get(f"master-{strip_instance(rsc.id)}")
     return None if text is None else scores.parse(text)
-
-
-def _attributes(rsc: Resource, node: Node) -> Mapping[str, str]:
-    """Where promotion scores are kept: of a bundle's primitive, with "container-attribute-target", at the host."""
-    connection = node.remote_rsc
-    container = connection.container if connection is not None else None
-    if container is None or rsc.meta.get("container-attribute-target", "").lower() != "host":
-        return node.attributes
-    return container.running_on[0].attributes if container.running_on else {}
 
 
 def add_scores(work: WorkingSet, clone: Resource) -> None:
@@ -104,6 +93,7 @@ def choose(work: WorkingSet, clone: Resource) -> None:
     assert data is not None
     for child in clone.children:
         _prioritize(work, clone, child)
+    data.ranked = True
     _sort(work, clone)
     counts: dict[Node, int] = {}
     kept = [child for child in clone.children if _keeps_role(clone, child)]
@@ -176,12 +166,12 @@ def _prioritize(work: WorkingSet, clone: Resource, child: Resource) -> None:
                     child.priority = scores.add(child.priority, score)
                     if work.explain and score < 0 and child.priority < 0:
                         work.because("promotion-barred", child, node, constraint=location.id)
-    binding = instance_assignment.binding_the_role(clone)
+    binding = instance_assignment.binding_the_role(work, clone)
     for constraint in binding:  # Pacemaker forgets them for an instance that is a group
         if not (instance_assignment.meets(node, constraint) or _awaits_successor(work, clone, child, constraint)):
             child.priority = -INFINITY
             work.because("promotion-barred", child, node, constraint=constraint.id)
-    for constraint in colocation_scores.with_primaries(child):
+    for constraint in colocation_lists.with_primaries(work, child):
         if constraint in binding or instance_assignment.is_preference(clone, constraint):
             continue
         before = [part.priority for part in child.with_descendants()]
@@ -205,17 +195,17 @@ def _sort(work: WorkingSet, clone: Resource) -> None:
     for child, node in placed:
         if child.placing.sort_index >= 0:
             clone.allowed[node] = scores.add(child.placing.sort_index, clone.allowed.get(node, 0))
-    for constraint in colocation_scores.with_primaries(clone):
+    for constraint in colocation_lists.with_primaries(work, clone):
         if constraint.dependent_role != PROMOTED:
             continue
         if instance_assignment.is_preference(clone, constraint):
             _add_bonus(clone, constraint)
-        elif not clone.is_replicated_set():
+        elif work.behavior.promotion_follows_primary_scores and not clone.is_replicated_set():
             _follow_primary(work, clone, constraint, placed)
-    for constraint in colocation_scores.with_dependents(clone):
+    for constraint in colocation_lists.with_dependents(work, clone):
         has_a_say = constraint.primary_role == PROMOTED and instance_assignment.draws_the_role(clone, constraint)
         if has_a_say and colocation_scores.has_influence(constraint):
-            colocation_scores.add_dependent_scores(work, clone, constraint, positive=True)
+            preferences.add_dependent_scores(work, clone, constraint, positive=True)
     if clone.placing.tickets:
         from hamgr.scheduler.constraints import tickets
 
@@ -291,7 +281,7 @@ def _set_unpromoted(rsc: Resource) -> None:
 # --- colocation with a role ---------------------------------------------------------------------------
 
 
-def place_with(dependent: Resource, primary: Resource, constraint: Colocation) -> None:
+def place_with(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
     """Place a dependent with (or apart from) those instances of a clone that have a role."""
     affected: dict[Node, int] = {}
     for child in parts.instances(primary):
@@ -299,9 +289,12 @@ def place_with(dependent: Resource, primary: Resource, constraint: Colocation) -
         if node is None or parts.next_role(child) != constraint.primary_role:
             continue
         affected[node] = child.allowed.get(node, 0)
+        if work.behavior.colocation_roles_everywhere:
+            placed = next(leaf for leaf in child.leaves() if leaf.assigned_to is node)
+            affected[node] = placed.allowed.get(node, 0) if placed.managed else node.weight
         if constraint.score < INFINITY:
             for other in dependent.allowed:
-                if colocation_scores.same_value(constraint.attribute, other, node):
+                if colocation_scores.is_beside(work, constraint.attribute, dependent, other, primary, node):
                     dependent.allowed[other] = scores.add(dependent.allowed[other], constraint.score)
     if constraint.score >= INFINITY and not (
         constraint.dependent_role == PROMOTED and constraint.primary_role == PROMOTED
@@ -313,9 +306,10 @@ def place_with(dependent: Resource, primary: Resource, constraint: Colocation) -
                 dependent.allowed[node] = -INFINITY
 
 
-def prioritize_with(dependent: Resource, primary: Resource, constraint: Colocation) -> None:
+def prioritize_with(work: WorkingSet, dependent: Resource, primary: Resource, constraint: Colocation) -> None:
     """Raise an instance's promotion priority where the primary has the wanted role."""
-    if parts.compatible(dependent, primary, False, constraint.primary_role) is not None:
+    attribute = constraint.attribute if work.behavior.colocation_roles_everywhere else ""
+    if parts.compatible(dependent, primary, False, constraint.primary_role, attribute) is not None:
         dependent.priority = scores.add(dependent.priority, constraint.score)
     elif constraint.score >= INFINITY:
         dependent.priority = -INFINITY
