@@ -76,6 +76,8 @@ class Behavior:
         self.colocation_roles_everywhere = v3
         # Promotion is ranked by the primary's node scores in addition to the colocation's own score.
         self.promotion_follows_primary_scores = not v3
+        # Of nodes with equal free capacity, the hash of the node id picks one. Off: the first by name.
+        self.capacity_ties_by_hash = pacemaker
         # An active instance stays if other instances can fill the better nodes.
         self.instances_reserve_better_nodes = v3
         # A bundled resource's promotion score comes from its container's next host instead of the current one.

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from pathlib import Path
-from xml.etree import ElementTree
 
 import click
 import yaml
 
 from hamgr.api.exits import Exit
 from hamgr.cib.model import Cib
-from hamgr.cib.xml.document import load_xml
+from hamgr.cib.versions import LATEST, VERSIONS
+from hamgr.cib.xml.document import MAX_BYTES, parse_cib, read_cib
+from hamgr.cib.xml.elements import Element
 from hamgr.cib.xml.values import CibError
 from hamgr.cli.exits import CommandError
 from hamgr.clusterfile.load import ClusterFile, ConfigError, dump_yaml, load_yaml
@@ -45,12 +47,20 @@ _WHY_NOT = {"acls": "etcd and Kubernetes have their own users and roles"}
     type=click.Path(path_type=Path, readable=False),
     help="Write the file here instead of to stdout.",
 )
-def import_(cib: Path, cluster: str, output: Path | None) -> int:
+@click.option(
+    "--as",
+    "version",
+    type=click.Choice(VERSIONS[1:]),
+    default=LATEST,
+    show_default=True,
+    help="The Pacemaker version whose defaults are written into the file.",
+)
+def import_(cib: Path, cluster: str, output: Path | None, version: str) -> int:
     """Turn a Pacemaker configuration (cibadmin --query; - is stdin) into a hamgr cluster file.
 
     The file goes to stdout; for each thing that cannot come along, stderr says why.
     """
-    cluster_file, notes = translate(cib, cluster)
+    cluster_file, notes = translate(cib, cluster, version)
     text = dump_yaml(cluster_file)
     if output is None:
         click.echo(text, nl=False)
@@ -64,18 +74,18 @@ def import_(cib: Path, cluster: str, output: Path | None) -> int:
     return Exit.OK
 
 
-def translate(path: Path, cluster: str) -> tuple[ClusterFile, list[str]]:
+def translate(path: Path, cluster: str, version: str = LATEST) -> tuple[ClusterFile, list[str]]:
     """The cluster file, and what a person should know about it. Raises CommandError."""
     try:
-        data = sys.stdin.buffer.read() if str(path) == "-" else path.read_bytes()
-        cib = load_xml(data)
+        root = parse_cib(sys.stdin.buffer.read(MAX_BYTES + 1) if str(path) == "-" else path)
+        cib = replace(read_cib(root), decide_as=version)
     except OSError as error:
         raise CommandError(f"the CIB {path} cannot be read: {error.strerror}", Exit.NO_INPUT) from None
     except CibError as error:
         raise CommandError(f"{path}: {error}", Exit.CONFIG) from None
     translation = Translation(cib, cluster, Registry().specs())
     cluster_file, unfit = _checked(translation, path)
-    return cluster_file, [*translation.notes, *unfit, *_left_behind(cib, data)]
+    return cluster_file, [*translation.notes, *unfit, *_left_behind(cib, root)]
 
 
 def _checked(translation: Translation, path: Path) -> tuple[ClusterFile, list[str]]:
@@ -93,8 +103,8 @@ def _checked(translation: Translation, path: Path) -> tuple[ClusterFile, list[st
             notes += removed
 
 
-def _left_behind(cib: Cib, data: bytes) -> list[str]:
-    configuration = ElementTree.fromstring(data).find("configuration")
+def _left_behind(cib: Cib, root: Element) -> list[str]:
+    configuration = root.find("configuration")
     sections = [] if configuration is None else [element.tag for element in configuration]
     notes = [
         f"section {name}: not imported; {_WHY_NOT.get(name, 'hamgr has none of that kind')}"

@@ -54,6 +54,7 @@ class AlertEntry(Section):
     """A program or a webhook that is told about what happens in the cluster."""
 
     id: Id
+    description: str | None = None
     path: str | None = None  # a name in one of the directories that hamgrd.yaml lists, or an absolute one there
     webhook: str | None = None  # a URL, or file:/PATH of a file there with it
     select: Annotated[tuple[Kind, ...], Field(min_length=1)] = ("nodes", "fencing", "resources")

@@ -83,6 +83,7 @@ class FenceDevice(Section):
     """A device that can switch nodes off: a ClusterLabs fence agent and how to call it."""
 
     id: Id
+    description: str | None = None
     agent: str
     params: ValueSets = ()
     params_from: str | None = None  # secret/NAME or file:/PATH: more parameters, kept out of the configuration

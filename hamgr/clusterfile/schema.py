@@ -21,6 +21,7 @@ class NodeEntry(Section):
     """A cluster node; its name is that of the Kubernetes node."""
 
     name: DnsName
+    description: str | None = None
     standby: bool | None = None
     maintenance: bool | None = None
     attributes: ValueSets = ()

@@ -16,7 +16,7 @@ def imported_constraint(ledger: Ledger, entry: model.Constraint) -> Raw:
         ledger.notes.append(f"constraint {entry.id}: not imported; {reason}")
         return {}
     lifetime = {"lifetime": render_rule(entry.lifetime)} if entry.lifetime else {}
-    sets = {"sets": [_set(one) for one in entry.sets]} if entry.sets else {}
+    sets = {"sets": [_set(ledger, one) for one in entry.sets]} if entry.sets else {}
     common = {"id": entry.id, **sets, **lifetime}
     if isinstance(entry, model.Location):
         return {"location": {**common, **_location(ledger, entry)}}
@@ -29,7 +29,7 @@ def imported_constraint(ledger: Ledger, entry: model.Constraint) -> Raw:
 
 def _obstacle(ledger: Ledger, entry: model.Constraint) -> str:
     """Why a constraint cannot come along; empty when it can."""
-    missing = [name for name in _named(entry) if name not in ledger.resources]
+    missing = [name for name in named_resources(entry) if name not in ledger.resources]
     if missing:
         return f"there is no resource {', '.join(missing)} in the cluster file"
     if isinstance(entry, model.Location):
@@ -40,13 +40,13 @@ def _obstacle(ledger: Ledger, entry: model.Constraint) -> str:
     elif isinstance(entry, model.TicketConstraint):
         if not entry.rsc and not entry.sets:
             return "it names no resource"
-    elif not entry.sets and len(list(_named(entry))) < 2:
+    elif not entry.sets and len(list(named_resources(entry))) < 2:
         return "it names fewer than two resources"
     return ""
 
 
-def _set(one: model.ResourceSet) -> Raw:
-    raw: Raw = {"resources": list(one.members), "id": one.id}
+def _set(ledger: Ledger, one: model.ResourceSet) -> Raw:
+    raw: Raw = {"resources": [member for name in one.members for member in ledger.tags.get(name, [name])], "id": one.id}
     if one.sequential is False:
         raw["sequential"] = False
     if not one.require_all:
@@ -119,7 +119,8 @@ def _ticket(entry: model.TicketConstraint) -> Raw:
     return {name: text for name, text in texts.items() if text}
 
 
-def _named(entry: model.Constraint) -> Iterator[str]:
+def named_resources(entry: model.Constraint) -> Iterator[str]:
+    """Yield the resources, tags and templates that a constraint refers to."""
     if isinstance(entry, model.Location | model.TicketConstraint):
         names: tuple[str, ...] = (entry.rsc,)
     elif isinstance(entry, model.Colocation):

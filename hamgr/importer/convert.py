@@ -13,7 +13,8 @@ from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.options import CLONE_META, CLUSTER_OPTIONS, OPERATION_META
 from hamgr.clusterfile.values import DNS_NAME
 from hamgr.importer.alerts import imported_alert
-from hamgr.importer.constraints import imported_constraint
+from hamgr.importer.constraints import imported_constraint, named_resources
+from hamgr.importer.defaults import add_pacemaker_defaults
 from hamgr.importer.fencing import imported_fencing
 from hamgr.importer.ledger import Ledger, Raw, add, plain_sets
 from hamgr.importer.resources import imported_resource
@@ -26,7 +27,8 @@ class Translation:
 
     def __init__(self, cib: model.Cib, cluster: str, agents: Agents) -> None:
         """agents: those that are installed, which take the place of others."""
-        ledger = Ledger(agents)
+        cib = add_pacemaker_defaults(cib)
+        ledger = Ledger(agents, cib.descriptions)
         self.section: Raw = {"cluster": cluster}
         add(self.section, "options", ledger.known(cib.options, CLUSTER_OPTIONS, "cluster option", ""))
         self.section["nodes"] = [raw for node in cib.nodes if (raw := _node(ledger, node))]
@@ -45,7 +47,8 @@ class Translation:
             [raw for entry in cib.constraints if (raw := imported_constraint(ledger, entry))],
         )
         add(self.section, "alerts", [raw for alert in cib.alerts if (raw := imported_alert(ledger, alert))])
-        self.notes = ledger.notes
+        lost = [f"description of {name}: not imported; it was {text!r}" for name, text in ledger.descriptions.items()]
+        self.notes = [*cib.warnings, *ledger.notes, *lost]
 
 
 def _node(ledger: Ledger, node: model.Node) -> Raw:
@@ -57,7 +60,9 @@ def _node(ledger: Ledger, node: model.Node) -> Raw:
         name = re.sub(r"[^-.a-z0-9]+", "-", name.lower()).strip("-.") or "node"
         ledger.notes.append(f"node {node.name}: imported as {name}; nodes are called as in Kubernetes")
     ledger.nodes[node.name] = name
-    raw: Raw = {"name": name}
+    raw: Raw = {"name": name, **ledger.take_description(node.id)}
+    if node.score:
+        ledger.notes.append(f"node {node.name}: score: not imported; use location constraints")
     for flag in _FLAGS:
         for one in node.attributes:
             for key, value in one.pairs:
@@ -73,8 +78,11 @@ def _node(ledger: Ledger, node: model.Node) -> Raw:
 
 
 def _tags(ledger: Ledger, cib: model.Cib) -> Raw:
-    found = {}
-    for name, members in cib.tags.items():
+    """Return the tags, with one for each template that a constraint names."""
+    named = {name for entry in cib.constraints for name in named_resources(entry)}
+    templates = {name: members for name, members in cib.templates.items() if name in named}
+    found = ledger.tags
+    for name, members in {**cib.tags, **templates}.items():
         there = [member for member in members if member in ledger.resources]
         if there:
             found[name] = there

@@ -65,7 +65,7 @@ def _device(ledger: Ledger, device: model.Primitive) -> Raw:
         return {}
     ledger.devices.add(device.id)
     ledger.resources.add(device.id)
-    raw: Raw = {"id": device.id, "agent": device.agent.type}
+    raw: Raw = {"id": device.id, "agent": device.agent.type, **ledger.take_description(device.id)}
     pairs = {name: value for one in device.params for name, value in one.pairs}
     hosts = [
         ledger.nodes[name] for name in re.split(r"[\s,;]+", pairs.get("pcmk_host_list", "")) if name in ledger.nodes

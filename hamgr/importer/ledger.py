@@ -19,13 +19,19 @@ _FACTS = frozenset({"dc-version", "cluster-infrastructure", "have-watchdog", "la
 class Ledger:
     """The notes, and which names of the configuration the cluster file knows."""
 
-    def __init__(self, agents: Agents) -> None:
+    def __init__(self, agents: Agents, descriptions: Mapping[str, str]) -> None:
         """agents: those that are installed."""
         self.agents = agents
         self.notes: list[str] = []
         self.nodes: dict[str, str] = {}  # what they are called now, by their old name
         self.resources: set[str] = set()
         self.devices: set[str] = set()
+        self.tags: dict[str, list[str]] = {}
+        self.descriptions = dict(descriptions)  # those not imported yet, by id
+
+    def take_description(self, name: str) -> Raw:
+        """Return the key `description` for an id, or nothing if it has none."""
+        return {"description": self.descriptions.pop(name)} if name in self.descriptions else {}
 
     def known(self, sets: Iterable[model.NvSet], table: Mapping[str, Kind], what: str, owner: str) -> list[Raw]:
         """The sets with the values that hamgr knows and can use; a note on each of the others."""
@@ -52,7 +58,8 @@ def plain_sets(sets: Iterable[model.NvSet], keep: Callable[[str, str], bool] = l
     """Sets of names and values as a cluster file has them, with the values to keep."""
     found = []
     for one in sets:
-        values = {name: value for name, value in one.pairs if keep(name, value)}
+        first = dict(reversed(one.pairs))  # of duplicate names, Pacemaker uses the first
+        values = {name: value for name, value in one.pairs if value == first[name] and keep(name, value)}
         if values:
             rule = {"rule": render_rule(one.rule)} if one.rule else {}
             score = {"score": scores.text(one.score)} if one.score else {}

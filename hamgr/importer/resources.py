@@ -29,7 +29,7 @@ def _primitive(ledger: Ledger, primitive: model.Primitive) -> Raw:
         ledger.notes.append(f"resource {primitive.id}: {trouble}")
     if primitive.template:
         ledger.notes.append(f"resource {primitive.id}: what template {primitive.template} says is now part of it")
-    raw: Raw = {"id": primitive.id, "agent": name_of(primitive.agent)}
+    raw: Raw = {"id": primitive.id, "agent": name_of(primitive.agent), **ledger.take_description(primitive.id)}
     add(raw, "params", plain_sets(primitive.params))
     add(raw, "meta", ledger.known(primitive.meta, PRIMITIVE_META, "meta-attribute", f"resource {primitive.id}"))
     add(raw, "operations", imported_operations(ledger, primitive))
@@ -65,7 +65,7 @@ def _group(ledger: Ledger, group: model.Group) -> Raw:
         ledger.notes.append(f"group {group.id}: imported without {', '.join(devices)}; {_not_resources(devices)}")
     ledger.resources.add(group.id)
     members = [_primitive(ledger, member) for member in group.members if member.id not in devices]
-    raw: Raw = {"group": group.id, "members": members}
+    raw: Raw = {"group": group.id, **ledger.take_description(group.id), "members": members}
     add(raw, "params", plain_sets(group.params))
     add(raw, "meta", ledger.known(group.meta, GROUP_META, "meta-attribute", f"group {group.id}"))
     return raw
@@ -80,7 +80,7 @@ def _clone(ledger: Ledger, clone: model.Clone) -> Raw:
             ledger.notes.append(f"clone {clone.id}: not imported; nothing is left of {clone.member.id}")
         return {}
     ledger.resources.add(clone.id)
-    raw: Raw = {"clone": clone.id, "of": of}
+    raw: Raw = {"clone": clone.id, **ledger.take_description(clone.id), "of": of}
     if clone.master:
         raw["promotable"] = True
     add(raw, "params", plain_sets(clone.params))
@@ -102,7 +102,7 @@ def _bundle(ledger: Ledger, bundle: model.Bundle) -> Raw:
         f"bundle {bundle.id}: hamgr starts no containers by {bundle.technology}, so a running cluster leaves "
         "it out; its counterpart is the agent pod (docs/migration.md)"
     )
-    raw: Raw = {"bundle": bundle.id, "technology": bundle.technology}
+    raw: Raw = {"bundle": bundle.id, **ledger.take_description(bundle.id), "technology": bundle.technology}
     add(raw, "container", dict(bundle.container))
     add(raw, "network", dict(bundle.network))
     usable = [s for s in bundle.storage if s.target_dir and (s.source_dir or s.source_dir_root)]

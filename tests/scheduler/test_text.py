@@ -22,7 +22,7 @@ def recorded(name: str) -> list[str]:
 def test_tells_what_pacemaker_tells(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(TEXTS[name])
-    assert main([str(path), "--at", MOMENT]) == 0
+    assert main([str(path), "--as", "2.1.5", "--at", MOMENT]) == 0
     assert told(capsys.readouterr().out) == recorded(name)
 
 
@@ -54,7 +54,7 @@ def final_scores(text: str) -> dict[str, str]:
 def test_scores_are_pacemakers(name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(TEXTS[name])
-    assert main([str(path), "--at", MOMENT, "--show-scores"]) == 0
+    assert main([str(path), "--as", "2.1.5", "--at", MOMENT, "--show-scores"]) == 0
     ours, theirs = final_scores(capsys.readouterr().out), final_scores(ask_crm_simulate(TEXTS[name], what="-Rs"))
     assert theirs
     assert {line: ours.get(line) for line in theirs} == theirs
@@ -71,7 +71,7 @@ def test_generated_clusters_are_told_alike(tmp_path: Path, capsys: pytest.Captur
         if not any(line.startswith("Revised") for line in theirs):
             continue  # it refused the CIB
         path.write_text(text)
-        assert main([str(path), "--at", moment]) == 0
+        assert main([str(path), "--as", "2.1.5", "--at", moment]) == 0
         asked += 1
         if told(capsys.readouterr().out) != theirs and judge(text).agree:
             differing.append(number)

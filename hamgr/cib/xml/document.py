@@ -1,12 +1,13 @@
-"""Reads a Pacemaker CIB (schema pacemaker-3.x) into the model.
+"""Reads a Pacemaker CIB (schemas up to pacemaker-4.0) into the model.
 
-Lenient where Pacemaker is lenient (unknown elements and attributes are skipped, numbers that are none count as 0),
-strict where a guess could be wrong about what runs where: duplicate or missing ids and resources without an agent are
+Values and elements that cannot be interpreted are skipped or defaulted as in Pacemaker, and listed in `Cib.warnings`.
+Duplicate or missing ids and resources without an agent, where a guess could be wrong about what runs where, are
 errors that name the element. Templates and ``id-ref`` references are resolved here: nothing after this knows of them.
 """
 
 from __future__ import annotations
 
+from itertools import islice
 from os import PathLike
 
 from hamgr.cib import scores
@@ -15,12 +16,18 @@ from hamgr.cib.model import Alert, AlertRecipient, Cib, FencingLevel, Node
 from hamgr.cib.xml import elements
 from hamgr.cib.xml.constraints import constraints
 from hamgr.cib.xml.elements import Element
+from hamgr.cib.xml.other_formats import describe_format
 from hamgr.cib.xml.resources import ResourceReader
 from hamgr.cib.xml.status import node_state, ticket
+from hamgr.cib.xml.validation import find_warnings
 from hamgr.cib.xml.values import Agents, CibError, children, integer, nvsets, required
 
 # A CIB of 2,000 resources on 100 nodes is about 60 MB; Pacemaker's own IPC could not carry that.
 MAX_BYTES = 128 * 1024 * 1024
+
+
+MAX_ELEMENTS = 1_000_000
+MAX_WARNINGS = 100
 
 
 def load_xml(source: str | bytes | PathLike[str]) -> Cib:
@@ -29,23 +36,51 @@ def load_xml(source: str | bytes | PathLike[str]) -> Cib:
     A ``str`` is taken as XML when it starts with ``<``, else as a path. Raises `CibError` when the document is not
     well-formed XML or is no usable CIB, `OSError` when a file cannot be read.
     """
+    return read_cib(parse_cib(source))
+
+
+def parse_cib(source: str | bytes | PathLike[str]) -> Element:
+    """Return the <cib> element with references resolved. A bare <configuration> gets one. Raises as `load_xml`."""
     data = _bytes_of(source)
     if len(data) > MAX_BYTES:
         raise CibError(f"The CIB is {len(data) >> 20} MiB long; the limit is {MAX_BYTES >> 20} MiB.")
-    if b"\0" in data:
+    if data.count(b"<") - data.count(b"</") > MAX_ELEMENTS:
+        raise CibError(f"The CIB has more than {MAX_ELEMENTS} elements.")
+    if b"\0" in data and not data.startswith(b"BZh"):
         raise CibError("The CIB is not UTF-8 text: it has NUL bytes.")
     begins = data.removeprefix(b"\xef\xbb\xbf").lstrip()[:1]
     if begins not in (b"", b"<"):  # what pcs or crm shows, or a cluster file
-        raise CibError("This is no CIB, which `cibadmin --query` prints; the name of a cluster file ends in .yaml.")
+        raise CibError(describe_format(data))
     try:
         root = elements.parse(data)
     except elements.DocumentError as error:
         raise CibError(f"The CIB {error}.") from None
+    if root.tag == "configuration":
+        configuration, root = root, Element("cib", {}, root.line)
+        root.children.append(configuration)
     if root.tag != "cib":
         raise CibError(f"The document's root element is <{root.tag}>, but a CIB's is <cib>.")
     if b"id-ref" in data:
         _resolve_references(root)
-    return _cib(root)
+        _limit_expansion(root)
+    return root
+
+
+def _limit_expansion(root: Element) -> None:
+    count, waiting = 0, [root]
+    while waiting:
+        element = waiting.pop()
+        inner = element.children
+        count += len(inner)
+        if count > MAX_ELEMENTS:
+            where = f'<{element.tag} id="{element.get("id", "")}">'
+            raise CibError(f"{where}: id-ref references are circular or expand to more than {MAX_ELEMENTS} elements.")
+        waiting += inner
+
+
+def _warnings(root: Element) -> tuple[str, ...]:
+    found = tuple(islice(find_warnings(root), MAX_WARNINGS + 1))
+    return found if len(found) <= MAX_WARNINGS else (*found[:-1], "Further warnings about this CIB are not shown.")
 
 
 def _bytes_of(source: str | bytes | PathLike[str]) -> bytes:
@@ -75,7 +110,8 @@ def _resolve_references(root: Element) -> None:
                 parent.children[index] = target
 
 
-def _cib(root: Element) -> Cib:
+def read_cib(root: Element) -> Cib:
+    """Return the model of a parsed CIB. Raises `CibError`."""
     configuration = root.find("configuration")
 
     def section(name: str) -> Element | None:
@@ -103,6 +139,8 @@ def _cib(root: Element) -> Cib:
         node_states=tuple(node_state(one, agents, names) for one in root.iterfind("status/node_state")),
         tickets=tuple(map(ticket, root.iterfind("status/tickets/ticket_state"))),
         have_quorum=is_true(root.get("have-quorum")),
+        warnings=_warnings(root),
+        descriptions={e.get("id", ""): text for e in (configuration or root).iter() if (text := e.get("description"))},
         dc_uuid=root.get("dc-uuid", ""),
         no_quorum_panic=is_true(root.get("no-quorum-panic")),
         crm_feature_set=root.get("crm_feature_set", ""),

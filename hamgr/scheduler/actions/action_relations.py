@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import orderings, resource_actions
-from hamgr.scheduler.placement import colocation_lists
+from hamgr.scheduler.state import colocation_lists
 from hamgr.scheduler.state.constants import (
     MIGRATE_RUNNABLE,
     O_ASYMMETRICAL,
@@ -82,7 +82,8 @@ def remapped(action: Action) -> Action:
     task = action.task
     if action.interval_ms == 0 and (task in _DONE_TASK or task in _DONE_TASKS):
         done = _DONE_TASK.get(task, task)
-        if rsc.settings.notify and (rsc.is_clone() or rsc.in_bundle()):
+        # A bundle has no notifications of its own, so with notify=true only its beginning is waited for.
+        if rsc.settings.notify and rsc.variant >= Variant.CLONE:
             key = f"{rsc.id}_confirmed-post_notify_{done}_0"
         else:
             key = f"{rsc.id}_{done}_0"

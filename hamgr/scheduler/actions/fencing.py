@@ -40,7 +40,7 @@ def can_fence(work: WorkingSet, node: Node | None) -> bool:
 
 def _device_changed(work: WorkingSet, device: Resource, node: Node) -> bool:
     """Return whether an unfencing device differs from the definition with which it unfenced a node."""
-    if device.primitive is None or "unfencing" not in (device.meta.get("provides"), device.meta.get("requires")):
+    if device.primitive is None or device.meta.get("provides") != "unfencing":
         return False
     params = attributes.params(work, device, node)
     prefix = f"{device.id}:{device.primitive.agent.type}:"

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import remote_connections
-from hamgr.scheduler.placement import colocation_lists, colocation_scores, preferences
+from hamgr.scheduler.placement import colocation_scores, preferences
+from hamgr.scheduler.state import colocation_lists
 from hamgr.scheduler.state.constants import OPTIONAL, PROMOTED, ROLE_NAMES, RUNNABLE, STOPPED, UNPROMOTED
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
-from hamgr.scheduler.placement.colocation_lists import with_dependents
 from hamgr.scheduler.state import parts
+from hamgr.scheduler.state.colocation_lists import with_dependents
 from hamgr.scheduler.state.constants import MERGE_OPTIONAL, MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
-from hamgr.scheduler.placement import colocation_lists
 from hamgr.scheduler.placement.colocation_scores import add_weighted, float32, has_influence, restore_spent
+from hamgr.scheduler.state import colocation_lists
 from hamgr.scheduler.state.constants import MERGE_OPTIONAL, MERGE_POSITIVE, UNKNOWN, Variant
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.parts import colocation_value

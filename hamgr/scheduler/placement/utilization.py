@@ -9,7 +9,8 @@ from functools import cmp_to_key
 
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import cluster_actions, orderings
-from hamgr.scheduler.placement import colocation_lists, colocation_scores, node_scores, preferences
+from hamgr.scheduler.placement import colocation_scores, node_scores, preferences
+from hamgr.scheduler.state import colocation_lists
 from hamgr.scheduler.state.constants import O_LOAD, OPTIONAL, Variant
 from hamgr.scheduler.state.entities import Action, Colocation, Node, NodeScores, Resource, any_available
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -121,13 +122,20 @@ def _fits(node: Node, demand: dict[str, int]) -> bool:
     return all(amount <= node.utilization.get(name, 0) for name, amount in demand.items())
 
 
+def _hash_slot(node_id: str, entries: int) -> int:
+    """Return a node's position in Pacemaker's hash table of that many nodes, disregarding collisions."""
+    value = sum(byte * pow(31, power, 2**32) for power, byte in enumerate(reversed(node_id.encode())))
+    return value * 11 % 2**32 % (7 if entries < 8 else 13 if entries < 16 else 31)
+
+
 def restrict(work: WorkingSet, rsc: Resource, preferred: Node | None) -> Node | None:
     """Ban a resource from nodes without room; the node to prefer."""
     together = _demand(_colocated(work, rsc, rsc, []))
     candidates = [node for node, score in rsc.allowed.items() if score >= 0 and node.is_available()]
+    if work.behavior.capacity_ties_by_hash:
+        candidates.sort(key=lambda node: _hash_slot(node.id, len(rsc.allowed)))
     roomiest: Node | None = None
     for node in candidates:
-        # Of nodes with equal room the first one listed; Pacemaker takes the first of a hash table of node ids.
         if roomiest is None or compare_capacities(node, roomiest) < 0:
             roomiest = node
     fits_together = any(_fits(node, together) for node in candidates)

@@ -12,7 +12,8 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import orderings, resource_actions
 from hamgr.scheduler.constraints import unpack_constraints
-from hamgr.scheduler.placement import assignment, colocation_lists, colocation_scores, preferences
+from hamgr.scheduler.placement import assignment, colocation_scores, preferences
+from hamgr.scheduler.state import colocation_lists
 from hamgr.scheduler.state.constants import (
     O_IMPLIES_FIRST_PRINTED,
     O_IMPLIES_THEN_PRINTED,

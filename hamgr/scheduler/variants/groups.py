@@ -10,8 +10,8 @@ from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import action_relations, orderings, resource_actions
 from hamgr.scheduler.constraints import colocations, unpack_constraints
-from hamgr.scheduler.placement import colocation_lists, colocation_scores
-from hamgr.scheduler.state import parts
+from hamgr.scheduler.placement import colocation_scores
+from hamgr.scheduler.state import colocation_lists, parts
 from hamgr.scheduler.state.constants import (
     O_IMPLIES_FIRST,
     O_IMPLIES_FIRST_PRINTED,

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from hamgr.cib.instances import RELUCTANT
 from hamgr.cib.scores import INFINITY
-from hamgr.scheduler.placement import assignment, colocation_lists, colocation_scores, node_scores, preferences
-from hamgr.scheduler.state import parts
+from hamgr.scheduler.placement import assignment, colocation_scores, node_scores, preferences
+from hamgr.scheduler.state import colocation_lists, parts
 from hamgr.scheduler.state.constants import MERGE_POSITIVE, PROMOTED, UNKNOWN, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Colocation, Node, NodeScores, Resource
 from hamgr.scheduler.state.working_set import WorkingSet

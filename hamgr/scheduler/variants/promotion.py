@@ -8,8 +8,8 @@ from __future__ import annotations
 from hamgr.cib import scores
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import notifications, orderings, resource_actions
-from hamgr.scheduler.placement import colocation_lists, colocation_scores, preferences
-from hamgr.scheduler.state import parts
+from hamgr.scheduler.placement import colocation_scores, preferences
+from hamgr.scheduler.state import colocation_lists, parts
 from hamgr.scheduler.state.constants import (
     MERGE_OPTIONAL,
     O_IMPLIES_FIRST_PRINTED,

@@ -8,7 +8,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -17,6 +17,7 @@ from fixtures.simulated import answer
 from scheduler.differential.answers import Answer, from_document, from_oracle
 from scheduler.differential.clusters import NOW
 
+from hamgr.cib.versions import NATIVE
 from hamgr.cib.xml.document import load_xml
 from hamgr.cli.render import json
 
@@ -24,6 +25,10 @@ from hamgr.cli.render import json
 PATIENCE_CPU_S = 3
 # A busy machine may keep it waiting for long.
 PATIENCE_S = 120.0
+
+
+# The rules to compare with the crm_simulate on PATH.
+VERSION = os.environ.get("HAMGR_ORACLE_VERSION", NATIVE)
 
 
 class NoOracle(Exception):
@@ -70,7 +75,7 @@ def ask_oracle(text: str) -> Answer:
 def ask_hamgr(text: str) -> Answer:
     """hamgr's answer, through the same function that prints it for people and programs."""
     now = datetime.fromtimestamp(NOW, UTC)
-    transition, _, revised = answer(load_xml(text), now)
+    transition, _, revised = answer(replace(load_xml(text), decide_as=VERSION), now)
     return from_document(json.plain(transition, revised), ET.fromstring(text))
 
 

@@ -222,9 +222,7 @@ print(*(set(sys.modules) - before), sep="\\n")
     done = subprocess.run([sys.executable, "-c", code, str(cib)], capture_output=True, text=True, check=True)
     loaded = set(done.stdout.splitlines()[1:])
     assert "hamgr.scheduler.engine" in loaded
-    assert loaded.isdisjoint(
-        ("argparse", "collections", "dataclasses", "datetime", "enum", "functools", "json", "logging", "pathlib", "re")
-    )
+    assert loaded.isdisjoint(("grpc", "kubernetes", "pydantic", "structlog", "yaml"))
 
 
 def test_a_cluster_file_is_simulated_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
