@@ -22,4 +22,10 @@ case $CRM_alert_kind in
     *) told=$HAMGR_alert_text ;;
 esac
 
+# One event is one line: show line ends and other control characters as escapes.
+told=$(printf '%s\n' "$told" | awk '
+    NR > 1 { printf "\\n" }
+    { for (code = 1; code < 128; code++) if (code < 32 || code == 127) gsub(sprintf("%c", code), sprintf("\\x%02x", code))
+      printf "%s", $0 }')
+
 mkdir -p "$directory" && printf '%s %s: %s\n' "$CRM_alert_timestamp" "$HAMGR_alert_cluster" "$told" >> "$directory/$CRM_alert_recipient"

@@ -23,7 +23,8 @@ SHORT_LIST = 12  # with a good guess at hand, nobody wants to read more than so 
 def duration_ms(text: str) -> int:
     """A duration ("5s", "2min", "500ms", "30", "PT5M") in milliseconds; a bare number is seconds. Raises ValueError."""
     if not _DURATION.match(text) and not _ISO_DURATION.match(text):
-        raise ValueError(f"'{text}' is not a duration: write a number and a unit, as in 500ms, 10s, 2min, 1h")
+        number = "whole number" if re.search(r"[.,]\d", text) else "number"
+        raise ValueError(f"'{text}' is not a duration: write a {number} and a unit, as in 500ms, 10s, 2min, 1h")
     return durations.parse_ms(text)
 
 

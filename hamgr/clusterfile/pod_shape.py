@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, TypeAlias
 
+from hamgr.clusterfile.source import ConfigError, LimitError, read_yaml
 from hamgr.kube.template_text import load_template
 
 _Shape: TypeAlias = "dict[str, _Shape] | list[_Shape] | None"
@@ -35,6 +36,12 @@ def why_misshapen(template: str) -> str:
 
     Text that cannot be read is left to the agent: nobody else reads anything of it.
     """
+    try:
+        if "*" in template:  # a template given as text may have aliases of its own
+            read_yaml(template, "template")
+    except ConfigError as error:
+        if isinstance(error, LimitError) or len(error.problems) > 1:
+            return error.problems[0].message
     try:
         parsed = load_template(template)
     except ValueError:

@@ -2,16 +2,19 @@
 
 Scalars stay the text they were written as, and their type comes from what is asked of them: a mode of ``0755``, a
 version of ``1.10`` or a country of ``no`` means what it says. Only what is handed on whole (an inline pod template)
-gets types, by the rules of YAML 1.2's core schema.
+gets types, by the rules of YAML 1.2's core schema and those of `pod_scalars`.
 """
 
 from __future__ import annotations
 
 import re
+import unicodedata
 
 import yaml
 
 from hamgr.cib.records import dataclass
+from hamgr.cib.text import escape_controls
+from hamgr.clusterfile.pod_scalars import kubectl_value
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -22,11 +25,17 @@ Path = tuple[str | int, ...]
 
 MAX_CHARACTERS = 1_000_000  # etcd takes no value above 1.5 MiB
 MAX_DEPTH = 50
+MAX_PROBLEMS = 1000  # reading stops here
 MAX_VALUES = 100_000  # counted after aliases have been followed
+MAX_EXPANDED_CHARACTERS = 10_000_000  # of keys and values, likewise
+_MAX_DIGITS = 4300  # Python converts no longer number
+_LONG_WORD = re.compile(r"(\S{200})\S+")
+_INVISIBLE = re.compile(r"[\t\xa0\u2000-\u200d\u202f\u205f\u2060\u3000]")
 
 _INT = re.compile(r"[-+]?[0-9]+\Z")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?\Z")
 _WORDS: dict[str, Any] = {"true": True, "false": False, "null": None, "~": None, "": None}
+_MERGE = "tag:yaml.org,2002:merge"
 _LOADER: type = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
@@ -42,7 +51,8 @@ class Problem:
 
     def __str__(self) -> str:
         where = f"{self.file}:{self.line}:{self.column}"
-        return f"{where}: {self.path}: {self.message}" if self.path else f"{where}: {self.message}"
+        what = f"{self.path}: {self.message}" if self.path else self.message
+        return escape_controls(f"{where}: " + _LONG_WORD.sub(r"\1...", what))
 
 
 class ConfigError(Exception):
@@ -53,6 +63,10 @@ class ConfigError(Exception):
         super().__init__("\n".join(str(problem) for problem in self.problems))
 
 
+class LimitError(ConfigError):
+    """A document is too long or too deep, as written or with its aliases expanded."""
+
+
 class Scalar(str):
     """A scalar as written. `typed` is its value by YAML 1.2's core schema; quoted scalars are always text."""
 
@@ -60,7 +74,7 @@ class Scalar(str):
 
     def __new__(cls, text: str, *, quoted: bool = False) -> Scalar:
         self = super().__new__(cls, text)
-        self.typed = text if quoted else _core_schema(text)
+        self.typed = text if quoted or len(text) > _MAX_DIGITS else _core_schema(text)
         return self
 
 
@@ -96,6 +110,9 @@ class Source:
         """Note a problem at what stands at `path`, or at the nearest thing around it that was written."""
         self.problems.append(self.problem(path, message, at_key=at_key))
 
+        if len(self.problems) >= MAX_PROBLEMS:
+            raise ConfigError(self.problems)
+
     def problem(self, path: Path, message: str, *, at_key: bool = False) -> Problem:
         """A problem at what stands at `path`, or at the nearest thing around it that was written."""
         marks = self.keys if at_key and path in self.keys else self.values
@@ -103,6 +120,8 @@ class Source:
         while written and written not in marks:
             written = written[:-1]
         line, column = _position(marks.get(written))
+        if at_key and path and (match := _INVISIBLE.search(str(path[-1]))):
+            message = f"{_name_invisible(match[0])}; {message}"
         return Problem(self.file, line, column, render_path(path), message)
 
 
@@ -118,34 +137,57 @@ def read_yaml(text: str, filename: str) -> Source:
     """Read one YAML document; keys given twice are noted as problems. Raises ConfigError when it cannot be read."""
     source = Source(filename)
     if len(text) > MAX_CHARACTERS:
-        raise ConfigError([Problem(filename, 1, 1, "", f"the file has more than {MAX_CHARACTERS} characters")])
+        raise LimitError([Problem(filename, 1, 1, "", f"the file has more than {MAX_CHARACTERS} characters")])
     try:
-        _refuse_depth(text, filename)
+        _check_written_size(text, filename)
         node = yaml.compose(text, Loader=_LOADER)
     except yaml.MarkedYAMLError as error:
-        raise ConfigError([_syntax_problem(error, filename)]) from None
-    except yaml.YAMLError as error:  # characters that YAML does not allow
+        raise ConfigError([_invisible_cause(text, error, filename) or _syntax_problem(error, filename)]) from None
+    except (yaml.YAMLError, UnicodeError) as error:  # characters that YAML does not allow
         raise ConfigError([Problem(filename, 1, 1, "", f"this is not YAML: {error}".replace("\n", " "))]) from None
     if node is not None:
         _Builder(source).build(node)
     return source
 
 
-def _refuse_depth(text: str, filename: str) -> None:
-    depth = 0
+def _check_written_size(text: str, filename: str) -> None:
+    depth = nodes = 0
     for event in yaml.parse(text, Loader=_LOADER):
         if isinstance(event, yaml.CollectionStartEvent):
             depth += 1
         elif isinstance(event, yaml.CollectionEndEvent):
             depth -= 1
+        nodes += isinstance(event, yaml.NodeEvent)
         if depth > MAX_DEPTH:
-            line, column = _position(event.start_mark)
-            raise ConfigError([Problem(filename, line, column, "", f"nested more than {MAX_DEPTH} levels deep")])
+            raise LimitError(
+                [Problem(filename, *_position(event.start_mark), "", f"nested more than {MAX_DEPTH} levels deep")]
+            )
+        if nodes > 2 * MAX_VALUES:  # each value may have a key
+            raise LimitError(
+                [Problem(filename, *_position(event.start_mark), "", f"the file has more than {MAX_VALUES} values")]
+            )
 
 
 def _position(mark: Any) -> tuple[int, int]:
     """YAML's mark, which counts from 0, as line and column, which count from 1."""
     return (mark.line + 1, mark.column + 1) if mark is not None else (1, 1)
+
+
+def _name_invisible(character: str) -> str:
+    name = "tab" if character == "\t" else f"{unicodedata.name(character).lower()} (U+{ord(character):04X})"
+    return f"found a {name}: use ordinary spaces"
+
+
+def _invisible_cause(text: str, error: yaml.MarkedYAMLError, filename: str) -> Problem | None:
+    """Return the tab or unusual space behind a syntax error. The parser often notices it only on the next line."""
+    reported, _ = _position(error.problem_mark or error.context_mark)
+    lines = [(number, line.partition("#")[0]) for number, line in enumerate(text.split("\n")[:reported], 1)]
+    for number, line in [entry for entry in lines if entry[1].strip(" \r")][-2:]:
+        match = _INVISIBLE.search(line)
+        before = line[: match.start()] if match else ""
+        if match and (not before.strip(" -") or (before.endswith(":") and match[0] != "\t")):
+            return Problem(filename, number, match.end(), "", f"this is not YAML: {_name_invisible(match[0])}")
+    return None
 
 
 def _syntax_problem(error: yaml.MarkedYAMLError, filename: str) -> Problem:
@@ -160,22 +202,38 @@ class _Builder:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._count = 0
+        self._characters = 0
+        self._merge_depth = 0
 
     def build(self, node: yaml.Node) -> None:
         self._source.value = self._value(node, ())
 
+    def _charge(self, node: yaml.Node, path: Path, values: int = 1) -> None:
+        """Count one visit of a node against the limits. Every path through the document must pass through here."""
+        self._count += values
+        self._characters += len(node.value) if isinstance(node, yaml.ScalarNode) else 0
+        for used, limit, unit in (
+            (self._count, MAX_VALUES, "values"),
+            (self._characters, MAX_EXPANDED_CHARACTERS, "characters"),
+            (max(len(path), self._merge_depth), MAX_DEPTH, "levels"),
+        ):
+            if used > limit:
+                message = (
+                    f"its entries, aliases (*name) and merges expand to too many values: the limit is {limit} {unit}"
+                )
+                raise LimitError([self._source.problem(path[:3], message)])
+
     def _value(self, node: yaml.Node, path: Path) -> Any:
         self._source.values[path] = node.start_mark
-        self._count += 1
-        if self._count > MAX_VALUES or len(path) > MAX_DEPTH:
-            message = "its aliases (*name) expand to too many values"
-            raise ConfigError([self._source.problem(path[:3], message)])
+        self._charge(node, path)
         if isinstance(node, yaml.MappingNode):
             return self._mapping(node, path)
         if isinstance(node, yaml.SequenceNode):
             return [self._value(entry, (*path, index)) for index, entry in enumerate(node.value)]
         assert isinstance(node, yaml.ScalarNode)
         scalar = Scalar(node.value, quoted=node.style in ("'", '"', "|", ">"))
+        if not node.style and (value := kubectl_value(node.value, path)) is not None:
+            scalar.typed = value
         return None if scalar.typed is None else scalar
 
     def _mapping(self, node: yaml.MappingNode, path: Path) -> dict[str, Any]:
@@ -183,12 +241,13 @@ class _Builder:
         first: dict[str, Any] = {}
         merged: dict[str, Any] = {}
         for key_node, value_node in node.value:
+            self._charge(key_node, path, values=int(key_node.tag == _MERGE))
             if not isinstance(key_node, yaml.ScalarNode):
                 self._source.values[(*path, "?")] = key_node.start_mark
                 self._source.complain((*path, "?"), "a key must be plain text")
                 continue
             key = key_node.value
-            if key_node.tag == "tag:yaml.org,2002:merge":
+            if key_node.tag == _MERGE:
                 merged |= self._merge(value_node, path)
                 continue
             self._source.keys[(*path, key)] = key_node.start_mark
@@ -203,12 +262,15 @@ class _Builder:
     def _merge(self, node: yaml.Node, path: Path) -> dict[str, Any]:
         """The merge key ``<<: *name`` or ``<<: [*a, *b]``, where earlier mappings win."""
         merged: dict[str, Any] = {}
+        self._merge_depth += 1
         for source in reversed(list(_merge_sources(node))):
+            self._charge(source, path)
             if isinstance(source, yaml.MappingNode):
                 merged |= self._mapping(source, path)
             else:
                 self._source.values[(*path, "<<")] = source.start_mark
                 self._source.complain((*path, "<<"), "only a mapping can be merged in")
+        self._merge_depth -= 1
         return merged
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 
 from hamgr.api.events import Event
+from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time
 
 _NUMBERS = re.compile(r"\d+(\.\d+)?")
@@ -17,7 +18,7 @@ _FEWEST = 3
 def render_event(event: Event, zone: tzinfo | None = None) -> str:
     """One line: when, what, the sentence."""
     mark = {"warning": "WARNING ", "error": "ERROR "}.get(event.level, "")
-    return f"{day_and_time(event.at, zone)}  {event.code:<16} {mark}{event.text}".rstrip()
+    return f"{day_and_time(event.at, zone)}  {event.code:<16} {mark}{escape_controls(event.text)}".rstrip()
 
 
 def render_events(events: Sequence[Event], zone: tzinfo | None = None) -> Iterator[str]:

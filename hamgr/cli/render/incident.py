@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from hamgr.api.incident import Incident, Outage
 from hamgr.api.status import StatusDoc
+from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time, span, time_of_day
 
 _LONGEST = 200
@@ -65,7 +66,7 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
     for step in incident.steps:
         who = f" [{step.who}]" if step.who else ""
         lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {step.kind:<11} {shortened(step.text)}{who}")
-    return "\n".join(lines)
+    return "\n".join(map(escape_controls, lines))
 
 
 def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> Iterator[tuple[str, Sequence[str]]]:
@@ -136,7 +137,7 @@ def told_outage(outage: Outage, zone: tzinfo | None = None) -> str:
 
 def shortened(text: str) -> str:
     """What a line of a timeline has room for; `-o json` has it all."""
-    text = _DIGEST.sub(r"\1...", _UID.sub("", text))
+    text = _DIGEST.sub(r"\1...", _UID.sub("", escape_controls(text)))
     return text if len(text) <= _LONGEST else f"{text[:_LONGEST].rstrip()}..."
 
 

@@ -18,6 +18,7 @@ from hamgr.api.status import (
     verdict,
 )
 from hamgr.cib.records import dataclass, replace
+from hamgr.cib.text import escape_controls
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -85,14 +86,14 @@ def _headline(doc: StatusDoc, led: bool, zone: tzinfo | None) -> str:
 
 def _laid_out(line: str | Line) -> str:
     depth, text = (line.depth, line.text) if isinstance(line, Line) else (0, line)
-    return f"{'  ' * (depth + 1)}* {text}"
+    return f"{'  ' * (depth + 1)}* {escape_controls(text)}"
 
 
 def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     """crm_mon -s: a line for a monitoring system, with its exit code (0 fine, 1 warning, 2 critical)."""
     code = verdict(doc.found)
     if code:
-        return f"CLUSTER {VERDICTS[code]}: {'; '.join(_in_short(doc.found))}", code
+        return f"CLUSTER {VERDICTS[code]}: {escape_controls('; '.join(_in_short(doc.found)))}", code
     online = sum(node.online and not (node.standby or node.maintenance) for node in doc.nodes)
     standby = sum(node.online and node.standby for node in doc.nodes)
     spare = f"{standby} standby node{_plural(standby)}, " if standby else ""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from hamgr.cib.text import escape_controls
+
 
 def table(rows: Iterable[Sequence[str]], title: Sequence[str] = (), indent: str = "") -> str:
     """Rows with as many cells each; the last column is as wide as it likes. Nothing where there are no rows."""
-    lines = [list(row) for row in rows]
+    lines = [list(map(escape_controls, row)) for row in rows]
     if not lines:
         return ""
     if title:

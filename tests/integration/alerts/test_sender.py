@@ -257,13 +257,13 @@ def test_the_example_writes_a_line_an_event_and_nowhere_else(desk: Desk) -> None
     )
     desk.sender.tell(lost())
     desk.sender.tell(operation(rc=1))
-    desk.sender.tell(Event(AT, "attribute", "", node="n1", data={"name": "x", "value": "$(reboot)"}))
+    desk.sender.tell(Event(AT, "attribute", "", node="n1", data={"name": "x", "value": "$(reboot)\n\x1b[31mé"}))
     wait_until(lambda: "a recipient has to be the name of a file" in desk.troubles())
     desk.sender.close(30)
     assert (logs / "cluster.log").read_text().splitlines() == [
         "2026 shop: node n1 is now lost",
         "2026 shop: start of db on n1: error",
-        "2026 shop: x of n1 is now '$(reboot)'",
+        "2026 shop: x of n1 is now '$(reboot)\\n\\x1b[31mé'",
     ]
     assert [path.name for path in logs.iterdir()] == ["cluster.log"]
     assert subprocess.run(["sh", "-n", example], check=False).returncode == 0
