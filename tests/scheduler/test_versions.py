@@ -69,7 +69,7 @@ CIB = cluster(clone("C", A, "clone-max=6 clone-node-max=2"))
 FILE = """
 cluster: c
 nodes: [n1, n2, n3]
-resources: [{clone: C, of: {id: A, agent: dummy}}]
+resources: [{clone: C, of: {id: a, agent: dummy}}]
 defaults: {resources: {clone-max: 6, clone-node-max: 2}}
 """
 
@@ -82,7 +82,8 @@ def test_default_version_depends_on_the_input(tmp_path, capsys, name, flags, ins
     (tmp_path / name).write_text(CIB if name == "c.xml" else FILE)
     assert main([str(tmp_path / name), "-o", "json", *flags]) == 0
     assert (
-        sum(line["resource"].startswith("A:") for line in json.loads(capsys.readouterr().out)["actions"]) == instances
+        sum(line["resource"].startswith(("A:", "a:")) for line in json.loads(capsys.readouterr().out)["actions"])
+        == instances
     )
 
 
