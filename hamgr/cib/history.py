@@ -6,9 +6,10 @@ so the controller and the simulator both record through here.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
+
 from hamgr.cib import scores
 from hamgr.cib.model import Agent, Cib, NodeState, OpRecord, ResourceHistory, Started
-from hamgr.cib.records import dataclass, replace
 from hamgr.cib.scores import INFINITY
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import

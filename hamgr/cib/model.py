@@ -11,8 +11,9 @@ text that the configuration has, because rules may choose between several values
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
 from hamgr.cib.directives import Directive
-from hamgr.cib.records import dataclass, field
 from hamgr.cib.scores import INFINITY
 from hamgr.cib.versions import NATIVE
 

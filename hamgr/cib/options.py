@@ -10,9 +10,10 @@ Pacemaker Explained): today's name first, others that Pacemaker has had behind i
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from hamgr.cib import durations, scores
 from hamgr.cib.booleans import FALSE, TRUE, is_true
-from hamgr.cib.records import dataclass
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

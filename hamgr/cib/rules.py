@@ -5,6 +5,8 @@ Implements the "Rules" chapter of Pacemaker Explained with the type rules of Pac
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+
 from hamgr.cib.model import (
     Agent,
     DateExpression,
@@ -14,7 +16,6 @@ from hamgr.cib.model import (
     ResourceExpression,
     Rule,
 )
-from hamgr.cib.records import dataclass, field
 from hamgr.cib.scores import leading_int
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
+from hamgr.clusterfile.source import MAX_CHARACTERS
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.level_table import cluster_file_levels
 
@@ -21,7 +23,11 @@ def name_of(file: Path) -> str:
 def read_text(file: Path) -> str:
     """A file's text; - is standard input. Raises CommandError."""
     try:
-        return (sys.stdin.buffer.read() if str(file) == "-" else file.read_bytes()).decode("utf-8")
+        with nullcontext(sys.stdin.buffer) if str(file) == "-" else file.open("rb") as stream:
+            data = stream.read(4 * MAX_CHARACTERS + 1)  # UTF-8 has up to four bytes a character
+        if len(data) > 4 * MAX_CHARACTERS:
+            raise CommandError(f"{name_of(file)} has more than {MAX_CHARACTERS} characters", Exit.CONFIG)
+        return data.decode("utf-8")
     except OSError as error:
         raise CommandError(f"the cluster file {file} cannot be read: {error.strerror}", Exit.NO_INPUT) from None
     except UnicodeDecodeError:

@@ -7,10 +7,10 @@ pydantic, whose import alone would take half of the time that `hamgr status` may
 from __future__ import annotations
 
 import os
+from dataclasses import dataclass
 from pathlib import Path
 
 from hamgr.api.exits import Exit
-from hamgr.cib.records import dataclass
 from hamgr.cli.exits import CommandError
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import

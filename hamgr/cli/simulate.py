@@ -16,21 +16,86 @@ from hamgr.cib.versions import LATEST, NATIVE
 if __name__ == "__main__":
     gc.disable()  # as in hamgr.cli.main: before the imports, which would otherwise set it off several times
 
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+import click
+
 from hamgr.api.exits import Exit
 from hamgr.cib.model import Cib
-from hamgr.cli import simulate_input, simulate_options
+from hamgr.cib.versions import VERSIONS
+from hamgr.cli import simulate_input
 from hamgr.cli.exits import CommandError
-from hamgr.cli.simulate_options import Options
 from hamgr.scheduler import Transition, schedule, simulator
 from hamgr.scheduler.engine import effective_time, run
 
-TYPE_CHECKING = False  # as typing has it; neither that nor datetime is cheap enough to import for an annotation
 if TYPE_CHECKING:
     from hamgr.clusterfile.load import ClusterFile
     from hamgr.controller.fencing.forecast import Wait
 
 
-def _failures(texts: list[str], cib: Cib, now: int) -> dict[str, int]:
+@dataclass(frozen=True)
+class Options:
+    """The parsed command line."""
+
+    file: str | None
+    live: bool
+    with_file: str
+    config: str
+    output: str
+    decide_as: str | None
+    at: str
+    node_up: Sequence[str]
+    node_down: Sequence[str]
+    node_fail: Sequence[str]
+    op_fail: Sequence[str]
+    show_scores: bool
+    why: str
+
+
+def _nonempty(_ctx: click.Context, option: click.Parameter, value: str | None) -> str:
+    if value == "":
+        raise click.BadParameter(f"write {option.opts[0]} {option.metavar}")
+    return value or ""
+
+
+def _expand_abbreviation(word: str) -> str:
+    """Return the long option that a unique prefix stands for. Also accepts the value in `-o=json`."""
+    names = [name[2:] for param in simulate.params for name in param.opts if name.startswith(f"--{word}")]
+    return names[0] if len(names) == 1 else word.removeprefix("=")
+
+
+@click.command(context_settings={"token_normalize_func": _expand_abbreviation, "max_content_width": 110})
+@click.argument("file", required=False, metavar="CIB.xml|FILE.yaml|--live")
+@click.option("--live", is_flag=True, help="Simulate the running cluster.")
+@click.option("--with", "with_file", metavar="FILE", callback=_nonempty, help="With --live: as if FILE were applied.")
+@click.option("--config", metavar="FILE", callback=_nonempty, help="hamgrd's settings file, for --live.")
+@click.option("-o", "--output", type=click.Choice(["text", "json", "yaml"]), default="text", help="The output format.")
+@click.option(
+    "--as",
+    "decide_as",
+    type=click.Choice(VERSIONS),
+    help=f"Whose rules decide. Default: Pacemaker {LATEST} for a CIB, otherwise {NATIVE}.",
+)
+@click.option("--at", metavar="TIME", callback=_nonempty, help="Decide as of this time (ISO 8601).")
+@click.option("--node-up", metavar="NODE", multiple=True, help="As if the node came up. Repeatable.")
+@click.option("--node-down", metavar="NODE", multiple=True, help="As if the node left cleanly. Repeatable.")
+@click.option("--node-fail", metavar="NODE", multiple=True, help="As if the node was lost. Repeatable.")
+@click.option("--op-fail", metavar="RSC_OP_INTERVAL@NODE=RC", multiple=True, help="Fail this operation. Repeatable.")
+@click.option("--show-scores", is_flag=True, help="Also show each resource's score on each node.")
+@click.option("--why", metavar="RESOURCE", callback=_nonempty, help="Explain this resource's placement.")
+@click.help_option("-h", "--help")
+def simulate(**options: Any) -> int:
+    """Show what the cluster would do: current status, what changes, its execution, status afterwards.
+
+    CIB.xml is a Pacemaker CIB, FILE.yaml a cluster file.
+    """
+    return _run(Options(**options))
+
+
+def _failures(texts: Sequence[str], cib: Cib, now: int) -> dict[str, int]:
     """The operations that are told to fail, and how: exit codes by "RESOURCE_OPERATION_INTERVAL@NODE"."""
     found = {}
     for text in texts:
@@ -87,7 +152,7 @@ def _input(options: Options) -> tuple[Cib, ClusterFile | None]:
         raise CommandError("--with FILE changes what --live simulates: add --live, or name the file alone", Exit.USAGE)
     cib, file = (
         simulate_input.live(options.config, options.with_file)
-        if options.live
+        if not options.file
         else simulate_input.from_file(options.file)
     )
     cib = replace(cib, decide_as=options.decide_as or (LATEST if file is None else NATIVE))
@@ -98,11 +163,14 @@ def _input(options: Options) -> tuple[Cib, ClusterFile | None]:
 
 def main(argv: list[str]) -> int:
     """Run the command; its exit code."""
-    live = False
     try:
-        options = simulate_options.parse(argv)
-        live = options.live
-        return _run(options)
+        with simulate.make_context("hamgr simulate", list(argv)) as ctx:
+            return int(simulate.invoke(ctx))
+    except click.exceptions.Exit as done:
+        return done.exit_code
+    except click.UsageError as error:
+        print(f"hamgr simulate: {error.format_message()}", file=sys.stderr)
+        return Exit.USAGE
     except CommandError as error:
         print(f"hamgr simulate: {error}", file=sys.stderr)
         return error.code
@@ -110,8 +178,6 @@ def main(argv: list[str]) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return Exit.OK
     except Exception as error:
-        if not live:
-            raise
         from hamgr.store.errors import StoreError
 
         if not isinstance(error, StoreError):
@@ -121,9 +187,6 @@ def main(argv: list[str]) -> int:
 
 
 def _run(options: Options) -> int:
-    if options.help:
-        sys.stdout.write(simulate_options.help_text())
-        return Exit.OK
     now = _moment(options.at)
     cib, file = _input(options)
     failing = _failures(options.op_fail, cib, now)
@@ -160,8 +223,6 @@ def _written(text: str, output: str) -> str:
     """The answer as it was asked for: YAML is made of the JSON, since it is slow in any case."""
     if output != "yaml":
         return text
-    import json
-
     from hamgr.cli.output import as_document
 
     return as_document(json.loads(text), output) + "\n"
@@ -195,9 +256,7 @@ def _why(name: str, cib: Cib, now: int, output: str) -> str:
     if not accounts:
         raise simulate_input.no_resource(name, work)
     if output != "text":
-        from hamgr.cli.json_text import dumps
-
-        return dumps({"why": why.plain(accounts)}) + "\n"
+        return json.dumps({"why": why.plain(accounts)}) + "\n"
     return why.render(accounts)
 
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from hamgr.api.exits import Exit
 from hamgr.cib.model import Cib
-from hamgr.cib.records import replace
 from hamgr.cib.xml.document import load_xml
 from hamgr.cib.xml.values import CibError
 from hamgr.cli.exits import CommandError

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import os
 import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from hamgr.api.exits import Exit
 from hamgr.api.status import CRITICAL, OLD_S, Finding, StatusDoc
-from hamgr.cib.records import replace
 from hamgr.cli.connection import resolve, store_config
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.status import render_oneline, render_status

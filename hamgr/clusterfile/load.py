@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from hamgr.cib import model, rules
 from hamgr.cib.options import Values
-from hamgr.cib.records import replace
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.clusterfile.build.build import FENCING_ID, build_cib
 from hamgr.clusterfile.complaints import validated

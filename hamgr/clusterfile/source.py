@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from dataclasses import dataclass
 
 import yaml
 
-from hamgr.cib.records import dataclass
 from hamgr.cib.text import escape_controls
 from hamgr.clusterfile.pod_scalars import kubectl_value
 

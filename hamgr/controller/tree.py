@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, fields, is_dataclass
+from dataclasses import dataclass, fields, is_dataclass, replace
 
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of, for_instance
 from hamgr.cib.model import Bundle, Cib, Clone, DateExpression, Group, Node, NvSet, Primitive, Resource
-from hamgr.cib.records import replace
 
 
 def tree(resource: Resource) -> Iterator[Resource]:

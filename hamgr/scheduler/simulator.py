@@ -6,9 +6,10 @@ cluster's state afterwards. What crm_simulate does; also what "what if this node
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
+
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
-from hamgr.cib.records import dataclass, replace
 from hamgr.scheduler.actions import resource_actions
 from hamgr.scheduler.engine import effective_time
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNKNOWN, UNPROMOTED

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from hamgr.cib.records import dataclass
 from hamgr.store.errors import StoreConfigError
 
 DEFAULT_PORT = 2379

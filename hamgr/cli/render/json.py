@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from hamgr.cli.json_text import dumps
+from json import dumps
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
 from datetime import datetime
 
 from hamgr.api.status import (
@@ -17,7 +18,6 @@ from hamgr.api.status import (
     failing,
     verdict,
 )
-from hamgr.cib.records import dataclass, replace
 from hamgr.cib.text import escape_controls
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
@@ -32,6 +32,8 @@ class Line:
 
     depth: int
     text: str
+
+    details: tuple[str, ...] = ()  # further lines, already indented
 
 
 _TRANSIENT = ("Starting", "Stopping", "Promoting", "Demoting", "Migrating")
@@ -85,8 +87,8 @@ def _headline(doc: StatusDoc, led: bool, zone: tzinfo | None) -> str:
 
 
 def _laid_out(line: str | Line) -> str:
-    depth, text = (line.depth, line.text) if isinstance(line, Line) else (0, line)
-    return f"{'  ' * (depth + 1)}* {escape_controls(text)}"
+    item = line if isinstance(line, Line) else Line(0, line)
+    return "\n".join(map(escape_controls, (f"{'  ' * (item.depth + 1)}* {item.text}", *item.details)))
 
 
 def render_oneline(doc: StatusDoc) -> tuple[str, int]:
@@ -361,11 +363,13 @@ def _failed_action(entry: FailedAction, zone: tzinfo | None) -> str:
     return f"{entry.resource} {interval}{entry.task} on {entry.node} returned '{result}'{status}{reason}{at}{took}"
 
 
-def _fences(fences: Sequence[FenceStatus], most: int, zone: tzinfo | None, *, short: bool = False) -> Iterator[str]:
+def _fences(
+    fences: Sequence[FenceStatus], most: int, zone: tzinfo | None, *, short: bool = False
+) -> Iterator[str | Line]:
     """short: one that has succeeded and left nothing is a line; `hamgr fence history` has its proof."""
     for fence in fences[:most]:
-        lines = list(_fence(fence, zone))
-        yield "\n".join(lines[:1] if short and fence.outcome == "succeeded" and not fence.left else lines)
+        first, *details = _fence(fence, zone)
+        yield first if short and fence.outcome == "succeeded" and not fence.left else Line(0, first, tuple(details))
     if most < len(fences):
         yield f"... and {len(fences) - most} more (--full shows them)"
 

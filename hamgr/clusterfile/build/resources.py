@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from itertools import count
 
 from hamgr.cib import booleans, model
 from hamgr.cib.options import OPERATION
-from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.clusterfile.agents import ActionSpec, AgentSpec, agent_of

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from hamgr.cib import model
-from hamgr.cib.records import replace
 from hamgr.clusterfile.options import score_value, why_unused
 from hamgr.clusterfile.rules import parse_rule
 from hamgr.clusterfile.values import ValueSet

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
-from hamgr.cib.records import replace
 from hamgr.controller.disks import findings
 from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.findings import Sharing

@@ -7,9 +7,9 @@ few clusters have any, and regular expressions are slow to import.
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from hamgr.cib.model import Expression, Rule
-from hamgr.cib.records import replace
 
 
 class PatternError(ValueError):

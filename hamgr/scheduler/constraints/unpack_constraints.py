@@ -6,10 +6,10 @@ Implements "Resource Constraints" of Pacemaker Explained, sets, tags and templat
 from __future__ import annotations
 
 import itertools
+from dataclasses import replace
 
 from hamgr.cib import model, rules, scores
 from hamgr.cib.model import ResourceSet
-from hamgr.cib.records import replace
 from hamgr.scheduler.actions import cluster_actions, orderings
 from hamgr.scheduler.constraints import colocations
 from hamgr.scheduler.inputs import attributes

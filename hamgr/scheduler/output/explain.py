@@ -5,7 +5,8 @@ Codes with data, as all reasons are; what people read is made of it at the edge 
 
 from __future__ import annotations
 
-from hamgr.cib.records import dataclass
+from dataclasses import dataclass
+
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.inputs.attributes import target_role
 from hamgr.scheduler.output import graph, summary

@@ -7,9 +7,9 @@ ones that Pacemaker makes, to the space: their digests are recorded, and a conta
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from hamgr.cib import model
-from hamgr.cib.records import dataclass
 
 REMOTE_PORT = "3121"  # on which pacemaker-remoted listens, unless control-port says otherwise
 _KEY = "/etc/pacemaker/authkey"

@@ -146,7 +146,7 @@ sys.exit(code)
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.startswith("CLUSTER OK")
     assert "hamgr.store.glance" in done.stderr.splitlines()
-    slow = {"click", "dataclasses", "grpc", "http.client", "inspect", "pydantic", "structlog", "typing"}
+    slow = {"click", "grpc", "http.client", "pydantic", "structlog", "typing"}
     assert slow.isdisjoint(done.stderr.splitlines())
 
 

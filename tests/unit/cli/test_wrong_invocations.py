@@ -28,7 +28,7 @@ TABLE = (
     ("--confg x status", USAGE, "No such option '--confg'. Did you mean '--config'?"),
     ("status --ful", USAGE, "No such option '--ful'. Did you mean '--full'?"),
     ("refresh --nod n1", USAGE, "No such option '--nod'. Did you mean '--node'?"),
-    ("simulate --node-fial n1 x.xml", USAGE, "--node-fial is no option; --help lists them"),
+    ("simulate --node-fial n1 x.xml", USAGE, "--node-fail"),
     ("status -o xml", USAGE, "'xml' is not one of 'text', 'json', 'yaml'"),
     ("incident -o pdf", USAGE, "'pdf' is not one of 'text', 'json', 'yaml', 'html'"),
     # what is missing
