@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 
 import structlog
 
-from hamgr.cib import history
 from hamgr.controller.fencing.fences import Ended, Fences
 from hamgr.controller.fencing.released import released_resources, stops_before, waiting_for_it
 from hamgr.controller.fencing.results import FenceResults
 from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import InFlight
+from hamgr.controller.tree import primitives
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.records import FenceRecord, Outcome, Phase
 
@@ -89,9 +89,7 @@ class FenceProgress:
             return
         node, cib = record.target.node, self._cluster.cib()
         free = released_resources(cib, self._cluster.agents, record)
-        active = {e.id for s in cib.node_states if s.name == node for e in s.resources if history.is_active(e)}
-        if gone := tuple(sorted(free & active)):
-            self._results.stopped(node, gone, detached=True)
+        self._results.record_released(node, (each for each in primitives(cib) if each.id in free))
         for fence in run.fences_of(node):
             run.graph.meet(fence, waiting_for_it(run.transition, free))
         for first, then in stops_before(cib, run.transition, free):

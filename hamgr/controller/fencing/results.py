@@ -7,7 +7,7 @@ from functools import partial
 
 from hamgr.cib import history
 from hamgr.cib.history import Result
-from hamgr.cib.model import NodeState
+from hamgr.cib.model import NodeState, Primitive, ResourceHistory
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
@@ -36,6 +36,17 @@ class FenceResults:
         for resource in resources:
             self._cluster_state.update(node, partial(self._after_stop, resource=resource, detached=detached))
 
+    def record_released(self, node: str, resources: Iterable[Primitive]) -> None:
+        """Record a stop for resources whose disks are proved gone from a node, unless they are known to be down.
+
+        This includes those with no history there: a new leader drops that of an interrupted operation.
+        """
+        entries = {entry.id: entry for entry in self._cluster_state.state(node).resources}
+        for resource in resources:
+            entry = entries.get(resource.id)
+            if entry is None or history.may_run(entry):
+                self._cluster_state.update(node, partial(self._record_stop, resource=entry or resource))
+
     def _after_stop(self, state: NodeState, resource: str, detached: bool) -> NodeState:
         """A node's state after one of a fenced pod's companions was stopped by the fence.
 
@@ -48,13 +59,16 @@ class FenceResults:
         params = {} if entry.started is None else entry.started.params
         if not detached and holds_disk(self._cluster.agents, entry.agent, params):
             return state
+        return self._record_stop(state, entry)
+
+    def _record_stop(self, state: NodeState, resource: ResourceHistory | Primitive) -> NodeState:
         stop = Result(
-            resource,
-            entry.agent,
+            resource.id,
+            resource.agent,
             "stop",
             state.name,
             call_id=self._cluster_state.next_call_id(),
             controller=self._leader_id,
             last_rc_change=int(self._now()),
         )
-        return history.record_result(history.forget_recurring_of(state, resource), stop)
+        return history.record_result(history.forget_recurring_of(state, resource.id), stop)

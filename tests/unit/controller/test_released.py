@@ -9,6 +9,7 @@ import pytest
 from fixtures.desk import Desk
 from fixtures.leader_world import World, cluster_file
 
+from hamgr.cib import history
 from hamgr.controller.fencing.forecast import waits
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, Phase, PodRef, Proof, VolumeRef
@@ -103,6 +104,23 @@ def test_the_next_leader_goes_by_what_is_on_record() -> None:
     world.settle()
     assert len(world.where("a")) == len(world.where("b")) == 1
     assert world.violations == []
+
+
+@pytest.mark.parametrize("start_is_known", [True, False])
+def test_a_resource_whose_history_was_dropped_is_recorded_as_stopped_before_it_starts(start_is_known: bool) -> None:
+    """A new leader drops the history of an interrupted start or probe, and a lost node cannot be probed."""
+
+    def drop_history(state):
+        if start_is_known:
+            return history.doubt(state, "a-disk", findable=True)
+        return replace(state, resources=tuple(entry for entry in state.resources if entry.id != "a-disk"))
+
+    world, record = crashed()
+    world.cluster_state.update("n2", drop_history)
+    release(world, record, "a")
+    stopped = {entry.id for entry in world.cluster_state.state("n2").resources if not history.may_run(entry)}
+    assert stopped & {"a", "a-disk", "b", "b-disk"} == {"a", "a-disk"}
+    assert starts(world) == ["a-disk"]
 
 
 @pytest.mark.parametrize("other", ["other", "g-b"])
