@@ -16,11 +16,18 @@ image:
 etcd:
   # With `members` 3 the chart runs an etcd of its own, with mutual TLS. With 0 it uses the one at `endpoints`.
   members: 3
-  # etcd's image, 3.5.11 or newer, with `etcd` and `etcdctl` on its path: REPOSITORY/etcd:vVERSION. Needed for `members: 3`.
-  image: ""
-  # Each member's disk. Use local disks if there is a class for them: etcd must not wait for disks that hamgr moves.
+  # etcd's image, 3.5.11 or newer, with `etcd` and `etcdctl` on its path.
+  image: quay.io/coreos/etcd:v3.6.5
+  # The probes' paths on the metrics port. An etcd older than 3.5.11 needs /metrics and /health.
+  livenessPath: /livez
+  readinessPath: /readyz
+  # Each member's disk. Where nodes get replaced, use network disks: a member cannot rejoin without its data.
   storageClass: ""
-  size: 2Gi
+  # Some clouds have no smaller disks. An upgrade keeps the size that was installed.
+  size: 20Gi
+  # Members run on different nodes, and in different zones where possible.
+  nodeSelector: {}
+  tolerations: []
   # For `members: 0`: https://HOST:2379, three of them. The Secret has ca.crt, tls.crt and tls.key.
   endpoints: []
   # Also for `members: 3`, where another tool makes certificates, or Argo CD renders the chart (it makes new ones each time).

@@ -57,7 +57,7 @@ def test_helm_and_kubernetes_accept_it(values):
 @pytest.mark.parametrize(
     ("values", "remedy"),
     [
-        ({}, "name etcd's image"),
+        ({"etcd": {"image": ""}}, "name etcd's image"),
         ({"etcd": {"members": 0}}, "name the members of your own etcd in etcd.endpoints"),
     ],
 )

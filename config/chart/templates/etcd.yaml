@@ -74,8 +74,21 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- with .Values.etcd.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.etcd.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
       affinity:
         podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {{- include "hamgr.selector" . | nindent 20 }}
+                    app.kubernetes.io/component: etcd
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
@@ -119,11 +132,11 @@ spec:
             - {name: peer, containerPort: 2380}
             - {name: metrics, containerPort: 2381}
           livenessProbe:
-            httpGet: {path: /livez, port: metrics}
+            httpGet: {path: {{ .Values.etcd.livenessPath | default "/livez" | quote }}, port: metrics}
             periodSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: {{ .Values.etcd.readinessPath | default "/readyz" | quote }}, port: metrics}
             periodSeconds: 5
           securityContext:
             allowPrivilegeEscalation: false
@@ -146,5 +159,10 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources:
+          {{- /* Kubernetes refuses any change to a claim template. */}}
+          {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+          requests: {{ (first .spec.volumeClaimTemplates).spec.resources.requests | toJson }}
+          {{- else }}
           requests: {storage: {{ .Values.etcd.size }}}
+          {{- end }}
 {{- end }}
