@@ -8,8 +8,11 @@ export PATH := $(PATH):/usr/sbin:/sbin
 unexport PYTHONDONTWRITEBYTECODE
 
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
+BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
+SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
+REAL_TESTS = tests/real tests/e2e/test_faults.py
 
-.PHONY: help setup setup-tests demo test test-long test-newest lock lint unit docs deb screenshots manifests soak incidents clean
+.PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb screenshots manifests soak incidents clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 18
@@ -17,8 +20,11 @@ help: ## this list
 setup: ## Debian packages and the virtual environment
 	@tools/setup
 
-demo: setup ## MariaDB on a ReadWriteOnce volume survives eight faults, with the figures (SET=replicated: master and slave; BASELINE=1: plain Kubernetes beside it)
-	@$(BIN)/python -m hamgr_sandbox.demo $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
+setup-real: ## the same, and a real Kubernetes for the sandbox (root; micromamba or conda)
+	@tools/setup-real
+
+demo: $(SETUP_BACK_END) ## MariaDB on a ReadWriteOnce volume survives eight faults, with the figures (SET=replicated: master and slave; BASELINE=1: plain Kubernetes beside it; KUBERNETES=real)
+	@$(BIN)/python -m hamgr_sandbox.demo $(BACK_END) $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
 
 # What tests alone want: Debian's fence agents, etcd's own command line, a browser, a systemd in a container.
 setup-tests:
@@ -26,9 +32,12 @@ setup-tests:
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
-test: setup-tests lint ## everything .ci/run checks: lint, types, layers, tests (under 20 minutes on two cores)
+test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two cores)
 	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS)
 	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS)
+
+test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
+	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
 test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
@@ -70,8 +79,8 @@ deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/ha
 manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 	$(BIN)/python tools/manifests.py
 
-campaign-faults: setup ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 plays one again; SET=replicated: on MariaDB, master and slave)
-	@$(BIN)/python -m hamgr_sandbox.campaign $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
+campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 plays one again; SET=replicated or replicated-three: on MariaDB; KUBERNETES=real)
+	@$(BIN)/python -m hamgr_sandbox.campaign $(BACK_END) $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
 
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: nothing lost, nothing grows
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)

@@ -1,6 +1,6 @@
 """How long writes are away in the faults and planned changes that `make demo` does not play, or not in one run.
 
-    python bench/outages.py [NAME ...] [--runs N] [--dir DIR]
+    python bench/outages.py [NAME ...] [--runs N] [--dir DIR] [--kubernetes real]
 
 Each has a sandbox of its own with MariaDB, and the demo's client and audit: ten rows a second, each of which has to be
 there afterwards. Exit code 1: one was not, was there twice, or a second server wrote.
@@ -22,6 +22,7 @@ from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.result import Result
 from hamgr_sandbox.demo.scenario import play, prepare
 from hamgr_sandbox.examples import REPLICATED, REPLICATED_THREE, SINGLE, Application
+from hamgr_sandbox.layout import BACK_ENDS, STAND_IN
 from hamgr_sandbox.plane import API_SERVER
 from rich.console import Console
 
@@ -190,10 +191,10 @@ CASES = {
 }
 
 
-def measure(name: str, runs: int, directory: Path) -> list[Result]:
+def measure(name: str, runs: int, directory: Path, kubernetes: str = STAND_IN) -> list[Result]:
     """Play one case so often; every step is told on stderr. Raises NotInTime."""
     case, display, results = CASES[name], Display(Console(stderr=True)), []
-    stage = DemoCluster(directory, case.application, etcd_members=case.etcd_members)
+    stage = DemoCluster(directory, case.application, etcd_members=case.etcd_members, kubernetes=kubernetes)
     act = Act(name, name, f"{name}: {{where}}", 0.0, case.strike, mend=case.mend, at_rest=case.at_rest)
     try:
         stage.up(display.say)
@@ -214,12 +215,13 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"{', '.join(CASES)}; default: all")
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--dir", type=Path, default=Path("build/outages"))
+    parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN)
     options = parser.parse_args()
     if unknown := set(options.names) - CASES.keys():
         parser.error(f"there is no case {unknown.pop()!r}: cases are {', '.join(CASES)}")
     kept = True
     for name in options.names or CASES:
-        results = measure(name, options.runs, options.dir.resolve())
+        results = measure(name, options.runs, options.dir.resolve(), options.kubernetes)
         rows = f"{sum(each.found for each in results)} of {sum(each.acked for each in results)} rows found"
         print(f"{name}: {outage_of(results)}, {options.runs} runs, {rows}, load {os.getloadavg()[0]:.1f}", flush=True)
         kept &= all(each.kept for each in results)

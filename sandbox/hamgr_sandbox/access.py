@@ -4,6 +4,7 @@ Every program has a user of its own, as in a real cluster, so that the API serve
 """
 
 import base64
+import csv
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -46,6 +47,12 @@ def write_tokens(path: Path, users: Sequence[User]) -> None:
     """Write the token file that kube-apiserver's --token-auth-file describes; readable for the owner alone."""
     path.touch(mode=0o600)
     path.write_text("".join(f'{user.token},{user.name},{user.name},"{",".join(user.groups)}"\n' for user in users))
+
+
+def read_tokens(path: Path) -> dict[str, User]:
+    """Return the users of a token file by name."""
+    rows = csv.reader(path.read_text().splitlines())
+    return {name: User(name, tuple(groups.split(",")), token) for token, name, _, groups in rows}
 
 
 _FILES = {

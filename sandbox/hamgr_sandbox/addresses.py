@@ -63,6 +63,16 @@ class AddressPlan:
         return f"{self._base + 256 * number}/24"
 
     @property
+    def service_network(self) -> str:
+        """The cluster IPs of a real Kubernetes."""
+        return f"{self._base + 128}/26"
+
+    @property
+    def api_service(self) -> str:
+        """The cluster IP at which pods reach a real API server."""
+        return str(self._base + 129)
+
+    @property
     def balancers(self) -> tuple[str, str]:
         """First and last address for Services of type LoadBalancer."""
         return str(self._base + _BALANCERS_FROM), str(self._base + _BALANCERS_TO)

@@ -112,6 +112,24 @@ def devices_below(root: Path) -> list[str]:
     return found
 
 
+def hold_devices_below(root: Path) -> Iterator[str]:
+    """Yield each loop device whose image lies below `root`, and keep it open during its turn.
+
+    An unplugged device is freed with its last mount, and its name may be another sandbox's a moment later. An open
+    device is not freed, so the image is checked after opening it.
+    """
+    for device in devices_below(root):
+        with ExitStack() as held:
+            try:
+                held.enter_context(_opened(device, os.O_RDONLY))
+            except OSError as error:
+                if error.errno != errno.ENXIO:  # it is being freed
+                    raise
+                continue
+            if device in devices_below(root):
+                yield device
+
+
 def cut_off(device: str, *, lose_unsynced: bool = False) -> None:
     """Return only when nothing can be written through `device` any more, whoever has its files open. Idempotent.
 

@@ -15,9 +15,11 @@ from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.etcd import EtcdMember, find_etcd, free_port, plan_members
 from hamgr_sandbox.host import Host
 from hamgr_sandbox.init import Service, Spec
-from hamgr_sandbox.layout import Layout, Options, Record
+from hamgr_sandbox.layout import BACK_ENDS, NODE_NAMES, Layout, Options, Record
 from hamgr_sandbox.network import Network
 from hamgr_sandbox.programs import control_machine, switch_machine
+from hamgr_sandbox.real import control as real_control
+from hamgr_sandbox.real.tools import check_machine
 
 _API_PORT = 6443
 
@@ -31,6 +33,12 @@ def check(options: Options) -> None:
         raise SandboxError(text, Exit.USAGE)
     if options.kubeconfig and not Path(options.kubeconfig).is_file():
         raise SandboxError(f"there is no kubeconfig {options.kubeconfig}", Exit.CONFIG)
+    if options.kubernetes not in BACK_ENDS:
+        raise SandboxError(f"unknown back end {options.kubernetes!r}: choose {' or '.join(BACK_ENDS)}", Exit.USAGE)
+    if options.real:
+        if options.kubeconfig:
+            raise SandboxError("--kubernetes real starts its own cluster: leave out --kubeconfig", Exit.USAGE)
+        check_machine()
 
 
 def make_directory(root: Path) -> None:
@@ -53,8 +61,8 @@ class BringUp:
         self._options = options
         self._report = report
 
-    def start(self) -> Record:
-        """Start everything, and wait for nothing. Raises SandboxError, NetworkError, OSError."""
+    def start(self, before_nodes: Callable[[Record], None] = lambda _record: None) -> Record:
+        """Start everything, without waiting for the nodes. Raises SandboxError, NetworkError, OSError."""
         options = self._options
         plan = addresses.reserve(self._layout.root)
         if plan.loopback:
@@ -85,38 +93,32 @@ class BringUp:
         )
         self._start_control(record, members, port)
         self._start_switch()
+        before_nodes(record)
         for name in record.node_names:
-            self._start_node(record, name)
+            start_node(self._layout, record, name)
         self._report(f"started {len(record.node_names)} nodes: {', '.join(record.node_names)}")
         return record
 
     def _write_access(self, record: Record) -> None:
-        """Certificates, tokens and kubeconfigs; on a foreign cluster everybody uses the kubeconfig that was given."""
+        """Write certificates, tokens and kubeconfigs. The first two also cover nodes that are added later."""
+        layout, plan = self._layout, record.plan
+        hosts = [plan.host, plan.api_service, *map(plan.node, range(1, addresses.MAX_NODES + 1))]
+        layout.tls.mkdir(mode=0o700)
+        authority = certificates.ensure(layout.tls, hosts).authority
+        if not record.options.kubeconfig:
+            admin = access.administrator()
+            access.write_kubeconfig(layout.kubeconfig, record.api, authority, admin)
+            users = [admin, *map(access.node, NODE_NAMES)]
+            users += (
+                real_control.create_users(layout, record) if record.options.real else map(access.daemon, NODE_NAMES)
+            )
+            access.write_tokens(layout.tokens, users)
         for name in record.node_names:
-            self._layout.node(name).mkdir(parents=True, exist_ok=True)
-        hosts = [record.plan.host, *(record.plan.node(record.node_number(name)) for name in record.node_names)]
-        self._layout.tls.mkdir(mode=0o700)
-        authority = certificates.ensure(self._layout.tls, hosts).authority
-        if record.options.kubeconfig:
-            for name in record.node_names:
-                server = record.seen_from(name, record.api)
-                for path in (self._layout.node_kubeconfig(name), self._layout.hamgrd_kubeconfig(name)):
-                    access.relayed_kubeconfig(Path(record.kubeconfig), path, server)
-            return
-        users = {self._layout.kubeconfig: access.administrator()}
-        access.write_kubeconfig(self._layout.kubeconfig, record.api, authority, users[self._layout.kubeconfig])
-        for name in record.node_names:
-            server = record.seen_from(name, record.api)
-            for path, user in (
-                (self._layout.node_kubeconfig(name), access.node(name)),
-                (self._layout.hamgrd_kubeconfig(name), access.daemon(name)),
-            ):
-                users[path] = user
-                access.write_kubeconfig(path, server, authority, user)
-        access.write_tokens(self._layout.tokens, list(users.values()))
+            write_node_access(layout, record, name)
 
     def _start_control(self, record: Record, members: Sequence[EtcdMember], port: int) -> None:
         control = control_machine(self._layout)
+        control.home.mkdir(exist_ok=True)
         services: list[Service] = []
         if members:
             binary = find_etcd()
@@ -126,14 +128,16 @@ class BringUp:
             services += plane.etcd_services(self._layout, binary, members, control.logs)
             version = ".".join(map(str, binary.version))
             self._report(f"started etcd {version} ({binary.path}): {' '.join(record.etcd)}")
-        if not record.options.kubeconfig:
+        if record.options.real:
+            services += real_control.prepare_services(self._layout, record, control.logs)
+            self._report(f"started a real Kubernetes control plane: {record.api}")
+        elif not record.options.kubeconfig:
             more = record.options.apiserver_args
             services.append(plane.api_service(self._layout, record.plan.host, port, control.logs, more))
             services.append(plane.controllers_service(record, control.logs))
             self._report(f"started a stand-in Kubernetes API server and controllers: {record.api}")
         services += plane.storage_services(self._layout, record, control.logs)
         self._layout.disks.mkdir(exist_ok=True)
-        control.home.mkdir(exist_ok=True)
         if record.relays:
             cables = control.home / "cables.json"
             proxy.save(plane.cables(self._layout, record), cables)
@@ -160,12 +164,29 @@ class BringUp:
             )
         )
 
-    def _start_node(self, record: Record, name: str) -> None:
-        host = Host(self._layout, record, name)
-        if record.options.hamgrd:
-            settings = plane.hamgrd_settings(self._layout, record, name)
-            (host.home / "hamgrd.yaml").write_text(yaml.safe_dump(settings, sort_keys=False))
-        host.start()
+
+def write_node_access(layout: Layout, record: Record, name: str) -> None:
+    """Write the kubeconfigs of a node's kubelet and hamgrd. On a foreign cluster both use the given credentials."""
+    layout.node(name).mkdir(parents=True, exist_ok=True)
+    server, authority = record.seen_from(name, record.api), certificates.CertificateFiles(layout.tls).authority
+    users = {
+        layout.node_kubeconfig(name): access.node(name).name,
+        layout.hamgrd_kubeconfig(name): real_control.HAMGRD_USER if record.options.real else access.daemon(name).name,
+    }
+    for path, user in users.items():
+        if record.options.kubeconfig:
+            access.relayed_kubeconfig(Path(record.kubeconfig), path, server)
+        else:
+            access.write_kubeconfig(path, server, authority, access.read_tokens(layout.tokens)[user])
+
+
+def start_node(layout: Layout, record: Record, name: str) -> None:
+    """Write hamgrd's settings and boot the node."""
+    host = Host(layout, record, name)
+    if record.options.hamgrd:
+        settings = plane.hamgrd_settings(layout, record, name)
+        (host.home / "hamgrd.yaml").write_text(yaml.safe_dump(settings, sort_keys=False))
+    host.start()
 
 
 def _as_urls(endpoints: Sequence[str]) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from hamgr.api.exits import Exit
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Seconds
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.layout import Options, default_directory
+from hamgr_sandbox.layout import BACK_ENDS, STAND_IN, Options, default_directory
 from hamgr_sandbox.network import Direction, NetworkError, Peer
 from hamgr_sandbox.processes import StillAlive
 
@@ -32,7 +32,7 @@ from hamgr_sandbox.processes import StillAlive
 )
 @click.pass_context
 def sandbox(context: click.Context, directory: Path | None) -> None:
-    """Run an embedded cluster: real etcd, a stand-in Kubernetes, nodes that can be crashed and cut off.
+    """Run an embedded cluster: real etcd, a stand-in or real Kubernetes, nodes that can be crashed and cut off.
 
     Faults say how to undo them. What is real, and what is not: docs/sandbox.md.
 
@@ -74,6 +74,13 @@ def _open(directory: Path, options: Options | None = None) -> Any:
 
 
 @sandbox.command()
+@click.option(
+    "--kubernetes",
+    type=click.Choice(BACK_ENDS),
+    default=STAND_IN,
+    show_default=True,
+    help="The back end; real needs root and `make setup-real`.",
+)
 @click.option("--nodes", default=3, show_default=True, help="How many nodes, 1 to 15.")
 @click.option("--etcd-members", type=click.Choice(["1", "3"]), default="1", show_default=True)
 @click.option("--etcd-endpoints", help="Use this running etcd instead (host:port, comma-separated).")
@@ -95,6 +102,7 @@ def _open(directory: Path, options: Options | None = None) -> Any:
 @_command
 def up(
     directory: Path,
+    kubernetes: str,
     nodes: int,
     etcd_members: str,
     etcd_endpoints: str | None,
@@ -108,6 +116,7 @@ def up(
 ) -> None:
     """Start a sandbox; returns when it is ready for use."""
     options = Options(
+        kubernetes=kubernetes,
         nodes=nodes,
         etcd_members=int(etcd_members),
         etcd_endpoints=tuple(etcd_endpoints.split(",")) if etcd_endpoints else (),
@@ -185,6 +194,27 @@ def _node_line(node: Any) -> str:
     missing = {"kubelet", *(["hamgrd"] if "hamgrd" in node.services else [])} - set(node.services)
     words += [f"{name} is down" for name in sorted(missing) if node.state == "running"]
     return "  ".join(words)
+
+
+@sandbox.command("add-node")
+@click.argument("node", required=False)
+@_command
+def add_node(directory: Path, node: str | None) -> None:
+    """Boot a new node and wait until it is ready.
+
+    NODE is n1 to n15; the default is the next name that was not used before.
+    """
+    name = _open(directory).add_node(node)
+    click.echo(f"{name} is ready; undo with `hamgr sandbox remove-node {name}`")
+
+
+@sandbox.command("remove-node")
+@click.argument("node")
+@_command
+def remove_node(directory: Path, node: str) -> None:
+    """Destroy NODE without draining it, and delete its Node object."""
+    _open(directory).remove_node(node)
+    click.echo(f"{node} is removed; `hamgr sandbox add-node {node}` boots a new machine of that name")
 
 
 @sandbox.command()

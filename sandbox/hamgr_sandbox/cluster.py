@@ -14,9 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from hamgr.api.exits import Exit
-from hamgr_sandbox import bringup, observe, plane, remains
+from hamgr_sandbox import bringup, membership, observe, plane, remains
 from hamgr_sandbox.blocking import BlockingClient
 from hamgr_sandbox.bringup import Report
+from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.etcd import EtcdAccess
 from hamgr_sandbox.faults import StorageFaults
@@ -24,14 +25,15 @@ from hamgr_sandbox.host import Host
 from hamgr_sandbox.layout import Layout, Options, Record
 from hamgr_sandbox.machine import Machine
 from hamgr_sandbox.network import Direction, NetworkError, Peer
-from hamgr_sandbox.node.containers import kill_container, signal_runtime
 from hamgr_sandbox.programs import ControlPlane, all_machines, control_machine, log_file, switch_machine
 from hamgr_sandbox.readiness import Readiness
+from hamgr_sandbox.real.control import grant_hamgrd_rights
 from hamgr_sandbox.status import Status, look
 
 _RUNTIME_AT = "runtime@"
 
 READY_TIMEOUT_S = 60.0
+_REAL_READY_TIMEOUT_S = 180.0
 
 
 def _silent(line: str) -> None:
@@ -101,7 +103,7 @@ class Sandbox:
 
     # Up and down
 
-    def up(self, report: Report = _silent, timeout_s: float = READY_TIMEOUT_S) -> None:
+    def up(self, report: Report = _silent, timeout_s: float | None = None) -> None:
         """Start everything and return when it is of use: API answers, nodes are Ready, hamgrds have joined.
 
         `report` hears a line about each step. What an earlier sandbox of this directory left behind is cleared away.
@@ -109,7 +111,7 @@ class Sandbox:
         bringup.check(self._options)
         bringup.make_directory(self.layout.root)
         with remains.locked(self.layout):
-            if self._runs():
+            if self._runs() and not self.layout.incomplete.exists():
                 raise SandboxError(
                     f"a sandbox is up already in {self.layout.root}; see `hamgr sandbox status`, "
                     "or end it with `hamgr sandbox down`"
@@ -118,8 +120,10 @@ class Sandbox:
             for machine in all_machines(self.layout):
                 shutil.rmtree(machine.logs, ignore_errors=True)
             try:
-                record = bringup.BringUp(self.layout, self._options, report).start()
-                Readiness(self.layout, record).wait(timeout_s)
+                self.layout.incomplete.touch()
+                record = bringup.BringUp(self.layout, self._options, report).start(self._prepare_for_nodes)
+                Readiness(self.layout, record).wait(self._ready_timeout_s() if timeout_s is None else timeout_s)
+                self.layout.incomplete.unlink()
             except (SandboxError, NetworkError, OSError, KeyboardInterrupt) as error:
                 remains.clear(self.layout)
                 if isinstance(error, NetworkError):
@@ -139,6 +143,39 @@ class Sandbox:
     def _runs(self) -> bool:
         """True while any machine of this sandbox runs, besides the power switch, which makes no cluster."""
         return any(machine.process() for machine in all_machines(self.layout) if machine.name != self.switch.name)
+
+    def _prepare_for_nodes(self, record: Record) -> None:
+        """Wait for a real control plane: kubelets back off for a long time when their first requests fail."""
+        if record.options.real:
+            Readiness(self.layout, record).wait_for_control_plane(_REAL_READY_TIMEOUT_S)
+            if record.options.hamgrd:
+                grant_hamgrd_rights(self.layout)
+
+    def _ready_timeout_s(self) -> float:
+        return _REAL_READY_TIMEOUT_S if self.record.options.real else READY_TIMEOUT_S
+
+    def add_node(self, name: str | None = None) -> str:
+        """Boot a new node, wait until it is ready, and return its name."""
+        timeout_s = self._ready_timeout_s()
+        with remains.locked(self.layout):
+            name = membership.add_node(self.layout, name)
+        Readiness(self.layout, self.record).wait_for_nodes([name], timeout_s)
+        return name
+
+    def remove_node(self, name: str) -> None:
+        """Destroy a node's machine without draining it, and delete its Node object."""
+        self.record.node_number(name)
+        with remains.locked(self.layout):
+            membership.destroy_node(self.layout, name)
+        client = BlockingClient(self.kubeconfig)
+        try:
+            client.request("delete", f"/api/v1/nodes/{name}")
+        except ApiError as error:
+            if error.code != 404:
+                text = f"{name} is destroyed, but its Node object is left ({error}): run `kubectl delete node {name}`"
+                raise SandboxError(text, Exit.UNAVAILABLE) from error
+        finally:
+            client.close()
 
     # Faults, each with its undoing
 
@@ -176,7 +213,7 @@ class Sandbox:
 
     def _signal_runtime(self, node: str, number: int) -> None:
         try:
-            signal_runtime(self.host(node).home / "kubelet", number)
+            self.host(node).signal_runtime(number)
         except OSError as error:
             text = f"no container runtime runs on {node} ({error}): `hamgr sandbox start {node}`"
             raise SandboxError(text, Exit.UNAVAILABLE) from error
@@ -200,11 +237,10 @@ class Sandbox:
     def kill_container(self, pod: str, container: str | None = None, namespace: str = "default") -> None:
         """SIGKILL the first process of a pod's containers, or of one of them; its kubelet does the rest."""
         for name in self.node_names:
-            root = self.layout.node(name) / "kubelet"
             try:
-                if kill_container(root, namespace, pod, container):
+                if self.host(name).kill_container(namespace, pod, container):
                     return
-            except OSError:  # no runtime answers there: a crashed or frozen node
+            except (OSError, SandboxError):  # no runtime answers there: a crashed or frozen node
                 continue
         what = f"container {container!r} of pod" if container else "pod"
         text = f"no running {what} {namespace}/{pod} on any node that answers"

@@ -349,8 +349,8 @@ class DiskStore:
         """Undo `stall`. Idempotent."""
         with self._locked(handle):
             disk = self._existing(handle)
-            if disk.device:
-                self._backend.unstall(disk.device)
+            if device := self._plugged_device(disk):
+                self._backend.unstall(device)
 
     def fill(self, handle: str) -> None:
         """Leave no free space on it, wherever it goes, until `drain`. Raises DiskError when not in use."""
@@ -361,11 +361,12 @@ class DiskStore:
         """Undo `fill`, also of a disk that is on its way to another node. Idempotent. Raises DiskError."""
         with self._locked(handle):
             disk = self._existing(handle)
-            device = disk.device or self._backend.plug(self._home(handle))
+            plugged = self._plugged_device(disk)
+            device = plugged or self._backend.plug(self._home(handle))
             try:
                 self._backend.drain(device)
             finally:
-                if device != disk.device:
+                if not plugged:
                     self._backend.unplug(self._home(handle), device)
 
     def turn_read_only(self, handle: str) -> None:
@@ -380,7 +381,7 @@ class DiskStore:
                 if disk.device:
                     self._backend.unplug(self._home(disk.handle), disk.device)
                 self._write(_Disk(disk.handle, disk.size_bytes))
-        for device in blockdev.devices_below(self.root):  # of a process that was killed half-way
+        for device in blockdev.hold_devices_below(self.root):  # of a process that was killed half-way
             blockdev.cut_off(device)
             blockdev.unplug(device)
 
@@ -388,10 +389,14 @@ class DiskStore:
         return [disk for disk in self.disks() if disk.holder == node]
 
     def _device_in_use(self, handle: str) -> str:
-        disk = self._existing(handle)
-        if not disk.device:
+        device = self._plugged_device(self._existing(handle))
+        if not device:
             raise DiskError(f"disk {handle!r} is attached to no node")
-        return disk.device
+        return device
+
+    def _plugged_device(self, disk: _Disk) -> str | None:
+        """Return the recorded device if it still has this disk; after an interrupted detach it may be anybody's."""
+        return disk.device if disk.device and self._backend.is_plugged(self._home(disk.handle), disk.device) else None
 
     def _home(self, handle: str) -> Path:
         if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}", handle):

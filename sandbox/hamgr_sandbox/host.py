@@ -7,19 +7,25 @@ import time
 import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 from urllib.parse import urlsplit
 
 from hamgr.api.exits import Exit
 from hamgr_sandbox import plane, processes
+from hamgr_sandbox.addresses import MAX_NODES
 from hamgr_sandbox.disks import DiskStore
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.init import Spec
 from hamgr_sandbox.layout import Layout, Record
 from hamgr_sandbox.machine import Machine
 from hamgr_sandbox.network import Cut, Direction, Endpoint, Network, Peer
+from hamgr_sandbox.node import containers
 from hamgr_sandbox.processes import ProcessId
+from hamgr_sandbox.real import cgroups
+from hamgr_sandbox.real import containers as real_containers
+from hamgr_sandbox.real import node as real_node
 
-_DEATH_TIMEOUT_S = 10.0
+_DEATH_TIMEOUT_S = 30.0
 # Where the node agent has links in place of mounts; apart from the name because glob skips links that lead nowhere.
 _MOUNTS = (("plugins/kubernetes.io/csi/*/*", "globalmount"), ("pods/*/volumes/kubernetes.io~csi/*", "mount"))
 
@@ -33,6 +39,7 @@ class Host(Machine):
         self.address = record.plan.node(self.number)
         self._layout = layout
         self._record = record
+        self._real = record.options.real
         self._network = None if record.loopback else Network(record.id, record.plan)
 
     def start(self) -> None:
@@ -48,7 +55,7 @@ class Host(Machine):
         if self._record.loopback:
             self._forget_mounts()
         if self._network:
-            self._network.add_node(self.number, self._record.options.nodes)
+            self._network.add_node(self.number, MAX_NODES)
         self._apply(self.cuts())
         self.boot(
             Spec(
@@ -59,8 +66,29 @@ class Host(Machine):
                 hostname=self.name,
                 netns=self._network.node_namespace(self.number) if self._network else "",
                 boot_id=str(self.home / "boot_id"),
+                mounts=real_node.prepare_boot(self._layout, self._record, self.name) if self._real else [],
             )
         )
+
+    def kubelet_directory(self) -> Path:
+        """Return the kubelet's directory with the node's mounts in it. Raises SandboxError while the node is off."""
+        return self._root() / (real_node.KUBELET_DIR if self._real else self.home / "kubelet").relative_to("/")
+
+    def _root(self) -> Path:
+        return Path(f"/proc/{self.running().pid}/root")
+
+    def kill_container(self, namespace: str, pod: str, container: str | None) -> bool:
+        """SIGKILL a pod's containers, or one; return whether any ran here. Raises OSError, SandboxError."""
+        if self._real:
+            return real_containers.kill_container(self._root(), namespace, pod, container)
+        return bool(containers.kill_container(self.home / "kubelet", namespace, pod, container))
+
+    def signal_runtime(self, number: int) -> None:
+        """Send a signal to the container runtime alone. Raises OSError, SandboxError."""
+        if self._real:
+            ProcessId.of(self.service(real_node.RUNTIME)).send(number)
+        else:
+            containers.signal_runtime(self.home / "kubelet", number)
 
     def inside(self, command: Sequence[str]) -> list[str]:
         """The command as it is to be run to have the node's place in the network."""
@@ -98,13 +126,17 @@ class Host(Machine):
     def _switch_off(self, process: ProcessId) -> float:
         disks = DiskStore(self._layout.disks)
         with disks.pinned(self.name):
+            if self._network and self._real:  # first, or its kernel would close each connection in good order
+                self._network.unplug_node(self.number)
             self._pull_the_plug(process)
             pulled_at = time.monotonic()
             disks.release_stalled(self.name)
-            if self._network:  # at once: until then its kernel refuses connections, as only a living host does
+            if self._network:
                 self._network.remove_node(self.number)
+            cgroups.thaw(self._record.id, self.name)
             process.wait_gone(_DEATH_TIMEOUT_S)
             disks.lose_unsynced(self.name)
+        cgroups.remove(self._record.id, self.name)
         return pulled_at
 
     def _pull_the_plug(self, process: ProcessId) -> None:

@@ -28,6 +28,7 @@ MARK = "HAMGR_SANDBOX_PROCESS"
 """The environment variable by which `hamgr sandbox` recognizes the processes that an init has started."""
 MARK_PID = "HAMGR_SANDBOX_PROCESS_ID"
 """And their own number in it, as they see it: what they start themselves has the mark too, and may outlive them."""
+TMPFS = "tmpfs"
 
 _MS_PRIVATE, _MS_SHARED = 0x40000, 0x100000
 _PR_SET_CHILD_SUBREAPER = 36
@@ -49,7 +50,10 @@ class Service:
 
 @dataclass(frozen=True, slots=True)
 class Spec:
-    """What to run and in what surroundings. `boot_id` is a file with the boot id that the node shall see."""
+    """What to run and in what surroundings. `boot_id` is a file with the boot id that the node shall see.
+
+    `mounts` are pairs of source and target, mounted in order. A source is a path of the machine, or TMPFS.
+    """
 
     services: list[Service]
     log: str
@@ -58,6 +62,7 @@ class Spec:
     hostname: str = ""
     netns: str = ""
     boot_id: str = ""
+    mounts: list[tuple[str, str]] = field(default_factory=list)
 
     def save(self, path: Path) -> None:
         """Write the file that `main` reads."""
@@ -178,9 +183,24 @@ def _surround(spec: Spec) -> None:
         isolation.mount(spec.boot_id, "/proc/sys/kernel/random/boot_id", "", isolation.MS_BIND)
     if spec.netns:  # names of the pods' networks belong to the node and vanish with it
         isolation.mount("tmpfs", "/run/netns", "tmpfs", 0, "mode=755")
+    _mount_all(spec.mounts)
     isolation.mount("", "/", "", isolation.MS_REC | _MS_SHARED)
     if spec.hostname:
         socket.sethostname(spec.hostname)
+
+
+def _mount_all(mounts: list[tuple[str, str]]) -> None:
+    # Opened first: an earlier mount may hide a later one's source.
+    opened = {source: os.open(source, os.O_PATH) for source, _ in mounts if source != TMPFS}
+    for source, target in mounts:
+        if not os.path.exists(target):
+            os.makedirs(target)
+        if source == TMPFS:
+            isolation.mount(TMPFS, target, TMPFS, 0, "mode=755")
+        else:
+            isolation.mount(f"/proc/self/fd/{opened[source]}", target, "", isolation.MS_BIND)
+    for descriptor in opened.values():
+        os.close(descriptor)
 
 
 def _forget_disks() -> None:

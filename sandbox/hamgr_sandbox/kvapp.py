@@ -19,6 +19,7 @@ import contextlib
 import fcntl
 import json
 import os
+import re
 import signal
 import socket
 import sys
@@ -334,6 +335,12 @@ def _report(path: Path) -> int:
     return EX_OK if found.clean else EX_FOUND
 
 
+def _find_pod_uid() -> str:
+    """Return the UID in the path of the hosts file that a real kubelet mounts into each container."""
+    found = re.search(r"/pods/([-0-9a-f]+)/etc-hosts ", Path("/proc/self/mountinfo").read_text())
+    return found[1] if found else "nobody"
+
+
 def main(argv: Sequence[str] | None = None) -> int:
     """Exit codes: 0 ended or clean, 1 the audit found something, 66 no log, 74 the storage failed."""
     arguments = list(sys.argv[1:] if argv is None else argv)
@@ -343,7 +350,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     made.add_argument("--data", type=Path, default=Path("/data"), help="directory of the log (default: %(default)s)")
     made.add_argument("--port", type=int, default=6380)
     made.add_argument("--address", default=os.environ.get("HAMGR_BIND_ADDRESS", "0.0.0.0"))
-    made.add_argument("--uid", default=os.environ.get("HAMGR_POD_UID", "nobody"), help="UID of the pod")
+    made.add_argument("--uid", default=os.environ.get("HAMGR_POD_UID") or _find_pod_uid(), help="UID of the pod")
     made.add_argument("--node", default=os.environ.get("HAMGR_NODE", "nowhere"))
     given = made.parse_args(arguments)
     try:

@@ -7,11 +7,14 @@ from pathlib import Path
 from typing import Any
 
 from hamgr.api.exits import Exit
-from hamgr_sandbox.addresses import AddressPlan
+from hamgr_sandbox.addresses import MAX_NODES, AddressPlan
 from hamgr_sandbox.errors import SandboxError
 
 CLUSTER_NAME = "sandbox"
 """The cluster's name in etcd keys and labels."""
+STAND_IN, REAL = "stand-in", "real"
+BACK_ENDS = (STAND_IN, REAL)
+NODE_NAMES = tuple(f"n{number}" for number in range(1, MAX_NODES + 1))
 
 
 def default_directory() -> Path:
@@ -30,7 +33,7 @@ class Options:
     `zones` are those of the first, second, ... node, beginning anew at its end; without any, nodes have no zone.
 
     With `kubeconfig` the nodes, disks and load balancers join that cluster: no API server and no controllers are
-    started. With `etcd_endpoints` (host:port) no etcd is started.
+    started. With `etcd_endpoints` (host:port) no etcd is started. `kubernetes` is one of BACK_ENDS.
     """
 
     nodes: int = 3
@@ -46,6 +49,12 @@ class Options:
     node_args: tuple[str, ...] = ()
     zones: tuple[str, ...] = ()
     hamgrd_settings: dict[str, object] = field(default_factory=dict)
+    kubernetes: str = STAND_IN
+
+    @property
+    def real(self) -> bool:
+        """Whether Kubernetes' own programs run instead of the stand-in."""
+        return self.kubernetes == REAL
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +70,11 @@ class Layout:
     @property
     def lock(self) -> Path:
         return self.root / "lock"
+
+    @property
+    def incomplete(self) -> Path:
+        """Exists while `up` or `down` is at work, and after either was killed."""
+        return self.root / "incomplete"
 
     @property
     def control(self) -> Path:
@@ -126,6 +140,7 @@ class Record:
 
     `relays` are those of them that nodes reach through a proxy, with the proxy's port: everything outside of the
     sandbox, since its network is routed nowhere, and without root all, since proxies are the nodes' cables then.
+    `absent` are the names among the first `options.nodes` that have no machine.
     """
 
     id: str
@@ -136,6 +151,7 @@ class Record:
     api: str
     kubeconfig: str
     relays: dict[str, int] = field(default_factory=dict)
+    absent: tuple[str, ...] = ()
 
     @property
     def plan(self) -> AddressPlan:
@@ -145,14 +161,14 @@ class Record:
     @property
     def node_names(self) -> list[str]:
         """All nodes, in order."""
-        return [f"n{number}" for number in range(1, self.options.nodes + 1)]
+        return [name for name in NODE_NAMES[: self.options.nodes] if name not in self.absent]
 
     def node_number(self, name: str) -> int:
         """Which node this is, from 1. Raises SandboxError."""
         if name not in self.node_names:
             known = ", ".join(self.node_names)
             raise SandboxError(f"there is no node {name!r}; the sandbox has {known}", Exit.NO_HOST)
-        return self.node_names.index(name) + 1
+        return NODE_NAMES.index(name) + 1
 
     def save(self, path: Path) -> None:
         """Write the record; readers see the old or the new one, nothing between."""
@@ -175,7 +191,8 @@ class Record:
             options: dict[str, Any] = {
                 name: tuple(value) if isinstance(value, list) else value for name, value in data["options"].items()
             }
-            return cls(**{**data, "options": Options(**options), "etcd": tuple(data["etcd"])})
+            lists = {"etcd": tuple(data["etcd"]), "absent": tuple(data.get("absent", ()))}
+            return cls(**{**data, **lists, "options": Options(**options)})
         except FileNotFoundError:
             text = f"no sandbox is up in {path.parent}; start one with `hamgr sandbox up`"
             raise SandboxError(text, Exit.UNAVAILABLE) from None

@@ -21,6 +21,7 @@ UPLINK = "eth0"
 
 _TABLE = "hamgr_partition"
 _POD_BRIDGE = "pods"
+_LAST_METRIC = 2**32 - 1
 
 
 class NetworkError(Exception):
@@ -74,6 +75,8 @@ class Network:
         prefix = self._plan.network.rpartition("/")[2]
         _ip(
             [
+                # Stays after `down`, or a client that outlives the sandbox would follow the machine's default route.
+                f"route replace unreachable {self._plan.network} metric {_LAST_METRIC}",
                 _add_bridge(self._bridge, self._plan.host),
                 f"address add {self._plan.host}/{prefix} dev {self._bridge}",
                 f"link set {self._bridge} up",
@@ -93,7 +96,10 @@ class Network:
         return f"hamgr-{self._id}-{number}"
 
     def add_node(self, number: int, count: int) -> None:
-        """Make the namespace of node `number` of `count`, cabled to the bridge, with routes to the others' pods."""
+        """Make the namespace of node `number` of `count`, cabled to the bridge, with routes to the others' pods.
+
+        It has no default route: nothing that runs there can send a packet out of the sandbox.
+        """
         self.remove_node(number)
         namespace, address = self.node_namespace(number), self._plan.node(number)
         prefix = self._plan.network.rpartition("/")[2]
@@ -114,12 +120,15 @@ class Network:
                 f"link set {UPLINK} address {hardware_address(address)}",
                 f"address add {address}/{prefix} dev {UPLINK}",
                 f"link set {UPLINK} up",
-                f"route add default via {self._plan.host}",
                 *(f"route add {self._plan.pod_cidr(other)} via {self._plan.node(other)}" for other in others),
             ],
             namespace,
         )
         _run(["ip", "netns", "exec", namespace, "sysctl", "-q", "-w", "net.ipv4.ip_forward=1"])
+
+    def unplug_node(self, number: int) -> None:
+        """Take the node off the bridge."""
+        _try(["ip", "link", "set", f"h{self._id}-{number}", "nomaster"])
 
     def remove_node(self, number: int) -> None:
         """Delete the node's namespace and cable."""
@@ -135,8 +144,9 @@ class Network:
         """Delete all that this sandbox has made, also what an earlier run left behind."""
         for namespace in Path("/run/netns").glob(f"hamgr-{self._id}-*"):
             _try(["ip", "netns", "delete", namespace.name])
-        for device in Path("/sys/class/net").glob(f"h{self._id}-*"):
-            _try(["ip", "link", "delete", device.name])
+        for _, device in socket.if_nameindex():  # /sys may show another network namespace
+            if device.startswith(f"h{self._id}-"):
+                _try(["ip", "link", "delete", device])
 
 
 def hardware_address(address: str) -> str:

@@ -15,6 +15,7 @@ from hamgr_sandbox.init import Service
 from hamgr_sandbox.layout import CLUSTER_NAME, Layout, Record
 from hamgr_sandbox.network import Peer
 from hamgr_sandbox.proxy import Cable
+from hamgr_sandbox.real import node as real_node
 
 ATTACHER, BALANCER, CONTROLLERS, API_SERVER, PROXY = "attacher", "balancer", "controllers", "apiserver", "proxy"
 NODE_AGENT, HAMGRD = "kubelet", "hamgrd"
@@ -107,6 +108,8 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
     """The node agent, and hamgrd when it is wanted; both are started again when they die, as systemd would."""
     home = layout.node(name)
     number = record.node_number(name)
+    zone = _zone(record.options.zones, number)
+    common = [*([f"--node-labels={objects.ZONE}={zone}"] if zone else []), *record.options.node_args]
     agent = [
         f"--kubeconfig={layout.node_kubeconfig(name)}",
         f"--name={name}",
@@ -115,10 +118,11 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
         f"--images={layout.images}",
         f"--address={record.plan.node(number)}",
         f"--pod-cidr={record.plan.pod_cidr(number)}",
-        *([f"--node-labels={objects.ZONE}={zone}"] if (zone := _zone(record.options.zones, number)) else []),
-        *record.options.node_args,
     ]
-    services = [_python("node", agent, home / "logs", name=NODE_AGENT)]
+    if record.options.real:
+        services = real_node.list_services(layout, record, name, common)
+    else:
+        services = [_python("node", [*agent, *common], home / "logs", name=NODE_AGENT)]
     if record.options.hamgrd:
         command = [sys.executable, "-m", record.options.hamgrd_module, "--config", str(home / "hamgrd.yaml")]
         services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log"), nice=_HAMGRD_NICE))
@@ -146,6 +150,8 @@ def hamgrd_settings(layout: Layout, record: Record, name: str) -> dict[str, obje
         "alerts": {"directories": [str(layout.root)]},
         "heartbeats": {"listen": f"{record.plan.node(record.node_number(name))}:9434"},
     }
+    if record.options.real:  # hamgrd's defaults fit a real kubelet
+        settings["kubernetes"] = {"kubeconfig": str(layout.hamgrd_kubeconfig(name))}
     if record.loopback:  # no namespaces: what a node sees for itself elsewhere is a file of its own
         settings["boot_id_file"] = str(layout.node(name) / "boot_id")
         settings["mountinfo_file"] = str(layout.mounts(name))

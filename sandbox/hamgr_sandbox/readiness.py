@@ -1,9 +1,10 @@
 """Waiting until a sandbox that was started is of use, and saying what is missing when it is not."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from hamgr.api.exits import Exit
 from hamgr_sandbox import observe, plane, seed
@@ -38,12 +39,20 @@ class Readiness:
     def wait(self, timeout_s: float) -> None:
         """Raises SandboxError with what is missing, when something has died or the time is over."""
         deadline = time.monotonic() + timeout_s
-        self._await(self._control_plane_missing, deadline)
+        self.wait_for_control_plane(timeout_s)
+        self.wait_for_nodes(self._record.node_names, deadline - time.monotonic())
+
+    def wait_for_control_plane(self, timeout_s: float) -> None:
+        """Wait for etcd and the API server, then install the disk driver's objects. Raises SandboxError."""
+        self._await(self._control_plane_missing, time.monotonic() + timeout_s)
         try:
             seed.install(Path(self._record.kubeconfig))
         except ApiError as error:
             raise SandboxError(f"the API server refuses the objects of the disk driver: {error}") from error
-        self._await(self._nodes_missing, deadline)
+
+    def wait_for_nodes(self, names: Sequence[str], timeout_s: float) -> None:
+        """Wait until these nodes can run pods and their hamgrds have joined. Raises SandboxError."""
+        self._await(lambda: self._nodes_missing(names), time.monotonic() + timeout_s)
 
     def _await(self, missing_now: Callable[[], _Missing | None], deadline: float) -> None:
         while missing := missing_now():
@@ -62,17 +71,30 @@ class Readiness:
             return _Missing(
                 f"the API server does not answer at {self._record.api}", self._control.logs / "apiserver.log"
             )
+        if self._record.options.real and not self._read("/api/v1/namespaces/default/serviceaccounts/default"):
+            return _Missing("the controller manager has not started", self._control.logs / "controllers.log")
         return None
+
+    def _read(self, path: str) -> dict[str, Any]:
+        try:
+            return observe.read(Path(self._record.kubeconfig), path)
+        except ApiError:
+            return {}
+
+    def _has_disk_driver(self, node: str) -> bool:
+        return bool(self._read(f"/apis/storage.k8s.io/v1/csinodes/{node}").get("spec", {}).get("drivers"))
 
     def _etcd_log(self) -> Path:
         return next(iter(sorted(self._control.logs.glob("etcd*.log"))), self._control.logs / "etcd.log")
 
-    def _nodes_missing(self) -> _Missing | None:
+    def _nodes_missing(self, names: Sequence[str]) -> _Missing | None:
         """The first node that is not ready yet."""
         view = observe.look(Path(self._record.kubeconfig), self._etcd)
-        for name in self._record.node_names:
+        for name in names:
             if not view.nodes.get(name):
                 return _Missing(f"node {name} is not Ready", self._layout.node(name) / "logs" / "kubelet.log")
+            if self._record.options.real and not self._has_disk_driver(name):
+                return _Missing(f"node {name} has no disk driver", self._layout.node(name) / "logs" / "csi.log")
             if self._record.options.hamgrd and name not in view.members:
                 return _Missing(f"hamgrd on {name} has not joined", self._layout.node(name) / "logs" / "hamgrd.log")
         return None

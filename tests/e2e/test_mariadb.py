@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fixtures.back_end import KUBERNETES
 from fixtures.mariadb_cluster import PATIENCE_S, quiet_display, running
 from hamgr_sandbox.demo.cluster import NAMESPACE, DemoCluster
 from hamgr_sandbox.demo.faults import CLAIM, SINGLE_ACTS
@@ -22,7 +23,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 @pytest.fixture(scope="module")
 def stage(tmp_path_factory):
-    with running(DemoCluster(tmp_path_factory.mktemp("mariadb") / "sandbox")) as made:
+    with running(DemoCluster(tmp_path_factory.mktemp("mariadb") / "sandbox", kubernetes=KUBERNETES)) as made:
         yield made
 
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 import pymysql
 import pytest
+from fixtures.back_end import KUBERNETES
 from fixtures.long import long_but
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running
 from hamgr_sandbox.demo.cluster import NAMESPACE
@@ -27,7 +28,7 @@ ACTS = [act.name for act in REPLICATED_ACTS]
 
 @pytest.fixture(scope="module")
 def stage(tmp_path_factory):
-    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED)) as made:
+    with running(SetCluster(tmp_path_factory.mktemp("pair") / "sandbox", REPLICATED, kubernetes=KUBERNETES)) as made:
         yield made
 
 

@@ -112,7 +112,12 @@ SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "not-there"
 def occupy(live, node):
     """Somebody's pod takes all of a node's processors."""
     cores = live.request("get", f"/api/v1/nodes/{node}")["status"]["allocatable"]["cpu"]
-    container = {"name": "c", "image": "x", "command": ["sleep", "1000"], "resources": {"requests": {"cpu": cores}}}
+    container = {
+        "name": "c",
+        "image": "busybox",
+        "command": ["sleep", "1000"],
+        "resources": {"requests": {"cpu": cores}},
+    }
     spec = {"nodeName": node, "containers": [container], "terminationGracePeriodSeconds": 1}
     live.request("post", "/api/v1/namespaces/default/pods", {"metadata": {"name": "greedy"}, "spec": spec})
 

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from fixtures.back_end import IS_REAL
 from fixtures.etcd import require_etcd
 from fixtures.kv_client import promised
 from fixtures.live_cluster import LiveCluster, stays
@@ -35,8 +36,9 @@ def _impatient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveCluster
     if os.geteuid() != 0:
         pytest.skip("network namespaces and loop devices need root")
     require_etcd()
-    soon = ("--node-monitor-grace-period=20", "--node-monitor-period=1")
-    made = LiveCluster(tmp_path_factory.mktemp("sick"), controllers_args=soon, node_args=("--runtime-down-after=5s",))
+    soon = ("--node-monitor-grace-period=20s", "--node-monitor-period=1s")
+    node_args = () if IS_REAL else ("--runtime-down-after=5s",)
+    made = LiveCluster(tmp_path_factory.mktemp("sick"), controllers_args=soon, node_args=node_args)
     try:
         yield made.up()
     finally:

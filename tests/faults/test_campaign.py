@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
+from fixtures.back_end import KUBERNETES
 from hamgr_sandbox.campaign.__main__ import Results, run_campaign
 from hamgr_sandbox.campaign.applications import KeyValue
 
@@ -15,12 +16,12 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long]
 SEEDS = [4, 9]  # a crashed host and the power switch; a leader that is frozen past its lease in the middle of a fence
 
 
-@pytest.mark.timeout(240)
+@pytest.mark.timeout(600)
 def test_faults_break_no_invariant(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         pytest.skip("partitions and disks that can be pulled need root")
     results = Results(tmp_path / "faults.json")
-    run_campaign(SEEDS, results, tmp_path / "sandboxes", KeyValue(), sandboxes=1)
+    run_campaign(SEEDS, results, tmp_path / "sandboxes", KeyValue(), sandboxes=1, kubernetes=KUBERNETES)
     summary = json.loads((tmp_path / "faults.json").read_text())
     assert [row["findings"] for row in summary["rows"]] == [[], []]
     assert summary["seeds_failed"] == []

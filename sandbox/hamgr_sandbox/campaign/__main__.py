@@ -25,6 +25,8 @@ from hamgr_sandbox.campaign.play import Play, Row
 from hamgr_sandbox.campaign.schedule import self_fencing
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.errors import SandboxError
+from hamgr_sandbox.layout import BACK_ENDS, REAL, STAND_IN
+from hamgr_sandbox.real.tools import check_machine
 
 RESULTS = Path("build/faults.json")
 DIRECTORY = Path("build/faults")
@@ -89,7 +91,7 @@ class Results:
                 print(f"    fence  {fence}")
             for finding in row.findings[:10]:
                 print(f"    {finding.rule}: {finding.text}")
-            print(f"    again: make campaign-faults SEED={row.seed}", flush=True)
+            print(f"    again: make campaign-faults SEED={row.seed}, with the same SET and KUBERNETES", flush=True)
 
 
 def main() -> int:
@@ -99,7 +101,8 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=20, help="how many schedules (default: %(default)s)")
     parser.add_argument("--first", type=int, default=1, help="the first seed; the others follow (default: %(default)s)")
     parser.add_argument("--seed", type=int, help="play the schedule of this seed alone")
-    parser.add_argument("--sandboxes", type=int, default=2, help="how many side by side (default: %(default)s)")
+    parser.add_argument("--sandboxes", type=int, help="how many side by side (default: 2, or 1 real cluster)")
+    parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN, help="the back end")
     parser.add_argument("--results", type=Path, default=RESULTS)
     parser.add_argument("--dir", type=Path, default=DIRECTORY)
     parser.add_argument("--set", choices=APPLICATIONS, default="single", help="what to play on (default: %(default)s)")
@@ -109,17 +112,33 @@ def main() -> int:
     if os.geteuid() != 0:
         print("campaign-faults: needs root, for partitions and for disks that can be pulled", file=sys.stderr)
         return 77
+    if options.kubernetes == REAL:
+        try:
+            check_machine()
+        except SandboxError as error:
+            print(f"campaign-faults: {error}", file=sys.stderr)
+            return int(error.code)
     seeds = [options.seed] if options.seed is not None else range(options.first, options.first + options.count)
     results = Results(options.results, options.until_noticed or "")
     application = APPLICATIONS[options.set]()
-    run_campaign(list(seeds), results, options.dir, application, min(options.sandboxes, len(seeds)), keep=options.keep)
+    sandboxes = min(options.sandboxes or (1 if options.kubernetes == REAL else 2), len(seeds))
+    run_campaign(
+        list(seeds), results, options.dir, application, sandboxes, keep=options.keep, kubernetes=options.kubernetes
+    )
     told = {key: value for key, value in results.summary().items() if key != "rows"}
     print(f"{json.dumps(told)}\nall of it: {options.results}")
     return 1 if told["seeds_failed"] else 0
 
 
 def run_campaign(
-    seeds: list[int], results: Results, directory: Path, application: Application, sandboxes: int, *, keep: bool = False
+    seeds: list[int],
+    results: Results,
+    directory: Path,
+    application: Application,
+    sandboxes: int,
+    *,
+    keep: bool = False,
+    kubernetes: str = STAND_IN,
 ) -> None:
     """Play all seeds, so many sandboxes side by side."""
     remaining = iter(seeds)
@@ -135,7 +154,7 @@ def run_campaign(
     def work(number: int) -> None:
         if sandboxes > len(cores):  # its processes wake each other all the time, which costs less on one core
             os.sched_setaffinity(0, {cores[number % len(cores)]})
-        _work(directory / str(number), application, draw_seed, results, keep)
+        _work(directory / str(number), application, draw_seed, results, keep, kubernetes)
 
     workers = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(1, sandboxes + 1)]
     for worker in workers:
@@ -156,7 +175,12 @@ def _wait_for(workers: list[threading.Thread]) -> None:
 
 
 def _work(
-    directory: Path, application: Application, draw_seed: Callable[[], int | None], results: Results, keep: bool
+    directory: Path,
+    application: Application,
+    draw_seed: Callable[[], int | None],
+    results: Results,
+    keep: bool,
+    kubernetes: str,
 ) -> None:
     """Play seeds in one sandbox; it is built anew now and then, and after every failure, whose traces are kept."""
     harness: Harness | None = None
@@ -168,7 +192,7 @@ def _work(
                 if harness is not None:
                     harness.down()
                 fencing, played = self_fencing(seed), 0
-                harness = Harness(directory, application, self_fencing=fencing)
+                harness = Harness(directory, application, self_fencing=fencing, kubernetes=kubernetes)
                 play = Play(harness)
             played += 1
             row = _attempt(harness, play, seed, fresh=played == 1)

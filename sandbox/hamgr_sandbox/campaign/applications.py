@@ -1,4 +1,4 @@
-"""What a campaign plays on: the key-value application on one disk, or a replicated pair of MariaDB servers.
+"""What a campaign plays on: the key-value application on one disk, or a replicated set of MariaDB servers.
 
 For both there is a client that remembers what it was told, and a verdict on what is there in the end.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -81,10 +82,8 @@ _KV = """resources:
 def kv_log(sandbox: Sandbox, node: str, claim: str) -> Path:
     """The log of a key-value application, as the node sees it that has its disk mounted. Raises SandboxError."""
     folder = hashlib.sha256(sandbox.storage.handle(claim).encode()).hexdigest()
-    init = sandbox.host(node).running().pid
-    kubelet = sandbox.layout.node(node) / "kubelet"
-    inside = kubelet / "plugins/kubernetes.io/csi" / DRIVER / folder / "globalmount" / kvapp.LOG_NAME
-    return Path(f"/proc/{init}/root{inside}")
+    kubelet = sandbox.host(node).kubelet_directory()
+    return kubelet / "plugins/kubernetes.io/csi" / DRIVER / folder / "globalmount" / kvapp.LOG_NAME
 
 
 class KeyValue:
@@ -150,7 +149,7 @@ class KeyValue:
 _SET = """resources:
   - clone: mariadb-set
     promotable: true
-    meta: {{globally-unique: true, clone-max: 2}}
+    meta: {{globally-unique: true, clone-max: {instances}}}
     of:
       group: server
       members:
@@ -177,17 +176,18 @@ _CREATE = (
     f"CREATE USER IF NOT EXISTS {ACCOUNT} IDENTIFIED BY '{ACCOUNT}'",
     f"GRANT ALL ON campaign.* TO {ACCOUNT}",
 )
-_FIRST_START_S = 90.0
+_FIRST_START_S = 180.0
 
 
 class ReplicatedPair:
-    """Two MariaDB servers, one of which takes writes."""
+    """Two or three MariaDB servers, one of which takes writes."""
 
     selector = "app=mariadb"
     group, service, resource = "mariadb-set", "mariadb-rw", "mariadb"
     speaks, port = "sql", 3306
 
-    def __init__(self) -> None:
+    def __init__(self, instances: int = 2) -> None:
+        self._instances = instances
         self._password = next(
             str(obj["stringData"]["root-password"])
             for _, obj in self.objects()
@@ -198,7 +198,7 @@ class ReplicatedPair:
         return example_objects(REPLICATED.objects)
 
     def resources(self, shape: Shape) -> str:
-        return _SET.format(monitor_s=shape.monitor_s)
+        return _SET.format(instances=self._instances, monitor_s=shape.monitor_s)
 
     def schedule(self, seed: int) -> Schedule:
         return for_a_set(seed)
@@ -293,4 +293,8 @@ def took_turns(writers: Iterable[int], masters: Iterable[int | None]) -> str:
     return ""
 
 
-APPLICATIONS: Mapping[str, Callable[[], Application]] = {"single": KeyValue, "replicated": ReplicatedPair}
+APPLICATIONS: Mapping[str, Callable[[], Application]] = {
+    "single": KeyValue,
+    "replicated": ReplicatedPair,
+    "replicated-three": partial(ReplicatedPair, 3),
+}

@@ -26,7 +26,7 @@ from hamgr_sandbox.campaign.schedule import NODES, Levels, Schedule
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.errors import SandboxError
-from hamgr_sandbox.layout import CLUSTER_NAME, Options
+from hamgr_sandbox.layout import CLUSTER_NAME, REAL, STAND_IN, Options
 from hamgr_sandbox.plane import HAMGRD
 from hamgr_sandbox.processes import ProcessId
 
@@ -35,26 +35,24 @@ PODS = "/api/v1/namespaces/default/pods"
 _REQUEST_TIMEOUT_S = 5.0
 _GLANCE_S = 0.3  # for a look that must not hold up the faults
 
-_SELF_FENCING = {
-    "self-fencing": "kill",
-    "self-fence": {"find": ["environment"], "state-dir": "guard", "kill-suffices": True},
-}
 
-
-def options(*, self_fencing: bool) -> Options:
+def options(*, self_fencing: bool, kubernetes: str = STAND_IN) -> Options:
     """Everything that takes minutes in earnest takes seconds here, so that a schedule of some seconds reaches it."""
     times = {"member-ttl": "3s", "settle": "2s", "join-wait": "5s", "api-stale": "4s"}
+    real = kubernetes == REAL
+    guard = {"find": ["cgroup" if real else "environment"], "state-dir": "guard", "kill-suffices": True}
     return Options(
+        kubernetes=kubernetes,
         nodes=3,
         hamgrd_module="hamgr_sandbox.campaign.freezing",
         attach_latency_s=0.05,
         detach_latency_s=0.05,
-        hamgrd_settings={"times": times, **(_SELF_FENCING if self_fencing else {})},
-        node_args=("--node-status-update-frequency=1", "--lease-renew=2"),
+        hamgrd_settings={"times": times, **({"self-fencing": "kill", "self-fence": guard} if self_fencing else {})},
+        node_args=("--node-status-update-frequency=1s", *(() if real else ("--lease-renew=2",))),
         controllers_args=(
-            "--node-monitor-period=1",
-            "--node-monitor-grace-period=10",
-            "--attach-detach-reconcile-sync-period=5",
+            "--node-monitor-period=1s",
+            f"--node-monitor-grace-period={20 if real else 10}s",  # a real kubelet renews its lease every 10 s
+            "--attach-detach-reconcile-sync-period=5s",
         ),
     )
 
@@ -163,9 +161,11 @@ class Harness:
     levels: how nodes are fenced now. late: the requests before which leaders were frozen, until somebody takes them.
     """
 
-    def __init__(self, directory: Path, application: Application, *, self_fencing: bool = False) -> None:
+    def __init__(
+        self, directory: Path, application: Application, *, self_fencing: bool = False, kubernetes: str = STAND_IN
+    ) -> None:
         self.application = application
-        self.sandbox = Sandbox(directory, options(self_fencing=self_fencing))
+        self.sandbox = Sandbox(directory, options(self_fencing=self_fencing, kubernetes=kubernetes))
         self.levels = Levels.VOLUME
         self.shape = Shape()
         self.late: list[str] = []

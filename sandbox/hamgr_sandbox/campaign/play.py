@@ -27,6 +27,7 @@ from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.errors import SandboxError
 
 WHOLE_TIMEOUT_S = 60.0
+_KUBELET_BACKOFF_S = 122.0  # the longest pause of a real kubelet between two attempts to mount a volume
 _SLEEPS_S = 60.0  # MariaDB, whenever it has found its disk full, and for however short a time it was
 _CLEAN_UP_EVERY_S = 4.0
 _LOOK_S = 0.25
@@ -79,6 +80,8 @@ class Play:
         schedule = self._harness.application.schedule(seed)
         sleeps = self._harness.application.speaks == "sql" and Kind.DISK_FULL in (each.kind for each in schedule.faults)
         self._patience_s = WHOLE_TIMEOUT_S + (_SLEEPS_S if sleeps else 0.0)
+        if self._harness.sandbox.record.options.real:
+            self._patience_s += _KUBELET_BACKOFF_S
         row = Row(seed, schedule.levels)
         began = time.monotonic()
         self._harness.fence_by(schedule.levels)

@@ -81,7 +81,7 @@ def parser() -> argparse.ArgumentParser:
             result.add_argument(
                 known.option(field.name),
                 dest=f"{known.name} {field.name}",
-                type=float,
+                type=lambda text: float(text.removesuffix("s")),
                 default=field.default,
                 metavar="SECONDS" if field.name.endswith("_s") else "NUMBER",
                 help="default: %(default)s",

@@ -21,6 +21,7 @@ from hamgr_sandbox.demo.result import Result
 from hamgr_sandbox.demo.scenario import play, prepare
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import APPLICATIONS
+from hamgr_sandbox.layout import BACK_ENDS, STAND_IN
 from hamgr_sandbox.network import NetworkError
 
 BASELINE = Path("build/baseline.json")
@@ -76,6 +77,7 @@ def _options() -> argparse.Namespace:
         default="single",
         help="on what: one server, or master and slave",
     )
+    parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN, help="the back end")
     parser.add_argument("--runs", type=int, default=1, help="play the story so many times; the table shows medians")
     names = dict.fromkeys(act.name for acts in ACTS.values() for act in acts)
     parser.add_argument("--only", nargs="*", choices=names, help="these faults only")
@@ -105,7 +107,7 @@ def _hamgr(acts: list[Act], options: argparse.Namespace, teller: Display, consol
     results: dict[str, list[Result]] = {act.name: [] for act in acts}
     for run in range(options.runs):
         # A cluster of its own for each run: hamgr lets a node alone that was fenced several times in an hour.
-        stage = DemoCluster(options.dir, options.application)
+        stage = DemoCluster(options.dir, options.application, kubernetes=options.kubernetes)
         try:
             _set(stage, teller)
             if run == 0:
@@ -129,7 +131,7 @@ def _kubernetes(
     console.rule("The same with a plain Deployment, in real time", style="dim")
     console.print(f"A fault is given up after {options.patience:g} s (--patience).")
     results: dict[str, list[Result]] = {act.name: [] for act in acts}
-    stage = DemoCluster(options.dir, hamgr=False)
+    stage = DemoCluster(options.dir, hamgr=False, kubernetes=options.kubernetes)
     try:
         _set(stage, teller)
         for index, act in enumerate(acts):

@@ -25,7 +25,7 @@ from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.writer import ANSWER_TIMEOUT_S, CONNECT_TIMEOUT_S
 from hamgr_sandbox.examples import EXAMPLES, SINGLE, Application, example_objects
-from hamgr_sandbox.layout import Options
+from hamgr_sandbox.layout import STAND_IN, Options
 from hamgr_sandbox.observe import look
 
 NAMESPACE = "default"
@@ -57,11 +57,19 @@ class DemoCluster:
     """A sandbox with an example on it. `hamgr` says whether hamgr runs the database, or plain Kubernetes does."""
 
     def __init__(
-        self, directory: Path, application: Application = SINGLE, *, hamgr: bool = True, etcd_members: int = 1
+        self,
+        directory: Path,
+        application: Application = SINGLE,
+        *,
+        hamgr: bool = True,
+        etcd_members: int = 1,
+        kubernetes: str = STAND_IN,
     ) -> None:
         self.hamgr = hamgr
         self.application = application
-        self.sandbox = Sandbox(directory, Options(nodes=3, hamgrd=hamgr, etcd_members=etcd_members))
+        self.sandbox = Sandbox(
+            directory, Options(nodes=3, hamgrd=hamgr, etcd_members=etcd_members, kubernetes=kubernetes)
+        )
         self.password = ""
         self._store: Store | None = None
         self._entries: Mapping[str, Entry] = {}
@@ -80,7 +88,7 @@ class DemoCluster:
             self._store = Store(self.sandbox.etcd.store_config("sandbox"))
             self._apply()
         say("waiting for the database's first start")
-        self.wait(self._answers, 90, "the database to answer through its Service")
+        self.wait(self._answers, 180, "the database to answer through its Service")
 
     def down(self) -> None:
         if self._store is not None:

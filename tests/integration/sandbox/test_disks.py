@@ -383,3 +383,18 @@ def test_a_copy_has_what_was_written_until_then_and_the_writer_goes_on(store: Di
     assert (tmp_path / "n2" / "log").read_text() == "sync before\n"
     with pytest.raises(NoSuchDisk):
         store.copy("none", "third")
+
+
+@needs_root
+def test_closing_spares_a_device_that_another_store_got_after_it_was_listed(tmp_path, monkeypatch) -> None:
+    own, other = DiskStore(tmp_path / "own"), DiskStore(tmp_path / "other")
+    other.create("disk", 16 * MIB)
+    other.attach("disk", "n1")
+    device, list_devices = other.disks()[0].device, blockdev.devices_below
+    outdated = [[device]]
+    monkeypatch.setattr(blockdev, "devices_below", lambda root: outdated.pop() if outdated else list_devices(root))
+    try:
+        own.close()
+        assert blockdev.carries(device, other.root / "disk/image")
+    finally:
+        other.close()

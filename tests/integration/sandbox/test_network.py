@@ -203,3 +203,18 @@ def test_a_node_that_goes_cuts_off_no_other(wire: Wire) -> None:
                 wire.network.remove_node(goes)
                 assert wire.reaches(stays, wire.plan.host, 7000)
                 wire.network.add_node(goes, 2)
+
+
+def test_a_client_that_outlives_the_network_does_not_get_the_default_route(tmp_path: Path) -> None:
+    script = f"""
+from hamgr_sandbox.addresses import AddressPlan
+from hamgr_sandbox.network import Network
+network = Network({sandbox_id(tmp_path)!r}, AddressPlan(0, loopback=False))
+network.up()
+network.down()
+"""
+    shell = 'ip link set lo up && ip route add default dev lo && "$@" && ip -brief link && ip route get 198.18.0.200'
+    command = ["unshare", "--net", "sh", "-c", shell, "sh", sys.executable, "-c", script]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert sandbox_id(tmp_path) not in done.stdout
+    assert "No route to host" in done.stderr

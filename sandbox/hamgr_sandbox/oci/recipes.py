@@ -1,0 +1,151 @@
+"""The contents of each image."""
+
+import importlib.util
+import sys
+import sysconfig
+from collections.abc import Mapping
+from dataclasses import replace
+from importlib import metadata
+from pathlib import Path
+
+from packaging.requirements import Requirement
+
+from hamgr_sandbox import kvapp
+from hamgr_sandbox.etcd import find_etcd
+from hamgr_sandbox.oci.layer import SEARCH_PATH, Layer
+from hamgr_sandbox.oci.store import Recipe
+
+_SHELL_TOOLS = """
+    sh bash awk base64 basename cat chgrp chmod chown cmp cp cut date dd df dirname du echo env expr false find flock
+    grep head hostname id kill ln ls mkdir mkfifo mktemp mv nice nohup od printf ps readlink rm rmdir sed seq setpriv
+    sha256sum sleep sort stat sync tail tar tee test timeout touch tr true uname uniq wc xargs
+"""
+_MARIADB_TOOLS = """
+    mariadbd mysqld mariadbd-safe mariadbd-safe-helper mysqld_safe mysqld_safe_helper mariadb mysql mariadb-admin
+    mysqladmin mariadb-install-db mariadb-backup mariadb-binlog mariadb-dump mbstream my_print_defaults resolveip socat
+"""
+_MYSQL_USER = 999
+_MY_CNF = """\
+[client-server]
+socket = /run/mysqld/mysqld.sock
+[mysqld]
+datadir = /var/lib/mysql
+pid-file = /run/mysqld/mysqld.pid
+skip-name-resolve
+innodb-buffer-pool-size = 32M
+innodb-log-file-size = 32M
+!includedir /etc/mysql/conf.d
+"""
+_VENV = Path("/opt/hamgr")
+_PYTHON = Path(sys.base_exec_prefix, "bin", f"python{sysconfig.get_python_version()}")
+
+
+def _build_shell() -> Layer:
+    layer = Layer()
+    layer.add_programs([*_SHELL_TOOLS.split(), "/bin/sh", "/bin/bash"])
+    users = {"root": 0, "mysql": _MYSQL_USER, "nonroot": 65532}
+    layer.add_text("/etc/passwd", "".join(f"{name}:x:{uid}:{uid}::/:/bin/sh\n" for name, uid in users.items()))
+    layer.add_text("/etc/group", "".join(f"{name}:x:{uid}:\n" for name, uid in users.items()))
+    layer.add_text("/etc/nsswitch.conf", "hosts: files dns\n")
+    layer.add_directory("/tmp", 0o1777)
+    layer.add_directory("/run")
+    layer.add_link("/var/run", "/run")
+    return layer
+
+
+def _build_python() -> Layer:
+    layer, stdlib = Layer(), Path(sysconfig.get_path("stdlib")).resolve()
+    layer.add_programs([str(_PYTHON)])
+    build_files = Path(sysconfig.get_config_var("LIBPL")).name
+    layer.add_tree(stdlib, stdlib, skip=("site-packages", "test", "idlelib", "ensurepip", "lib2to3", build_files))
+    layer.add_libraries(stdlib.glob("lib-dynload/*.so"))
+    layer.add_link("/usr/local/bin/python3", _PYTHON)
+    return layer
+
+
+def _build_kvapp() -> Layer:
+    layer = Layer()
+    layer.add_file(Path("/opt/kvapp.py"), Path(kvapp.__file__))
+    layer.add_directory("/data", 0o777)
+    return layer
+
+
+def _build_mariadb() -> Layer:
+    layer = Layer()
+    layer.add_programs(_MARIADB_TOOLS.split())
+    for folder in map(Path, ("/usr/share/mysql", "/usr/share/mariadb", "/usr/lib/mysql/plugin")):
+        layer.add_tree(folder, folder)
+    for name in ("/var/lib/mysql", "/run/mysqld"):
+        layer.add_directory(name, 0o1777, _MYSQL_USER)
+    layer.add_directory("/etc/mysql/conf.d")
+    layer.add_text("/etc/mysql/my.cnf", _MY_CNF)
+    entrypoint = Path(__file__).with_name("mariadb-entrypoint.sh").read_text()
+    layer.add_text("/usr/local/bin/docker-entrypoint.sh", entrypoint, 0o755)
+    return layer
+
+
+def _build_etcd() -> Layer:
+    layer, binary = Layer(), find_etcd().path
+    layer.add_file(Path("/usr/local/bin/etcd"), binary)
+    layer.add_libraries([binary])
+    return layer
+
+
+def _build_hamgr() -> Layer:
+    """Build a virtual environment with hamgr and its run-time dependencies, where the Containerfile has it."""
+    layer, site = Layer(), _VENV / "lib" / _PYTHON.name / "site-packages"
+    layer.add_text(_VENV / "pyvenv.cfg", f"home = {_PYTHON.parent}\ninclude-system-site-packages = false\n")
+    layer.add_link(_VENV / "bin/python", _PYTHON)
+    hamgr = metadata.distribution("hamgr")
+    for dependency in _find_dependencies(hamgr):
+        _add_distribution(layer, site, dependency)
+    # An editable installation does not list its source files.
+    for package in ("hamgr", "hamgr_agents"):
+        layer.add_tree(site / package, Path(importlib.import_module(package).__path__[0]))
+    info = site / f"hamgr-{hamgr.version}.dist-info"
+    layer.add_text(info / "METADATA", f"Metadata-Version: 2.1\nName: hamgr\nVersion: {hamgr.version}\n")
+    layer.add_text(info / "entry_points.txt", hamgr.read_text("entry_points.txt") or "")
+    for script in hamgr.entry_points.select(group="console_scripts"):
+        text = f"#!{_VENV}/bin/python\nfrom {script.module} import {script.attr}\nraise SystemExit({script.attr}())\n"
+        layer.add_text(_VENV / "bin" / script.name, text, 0o755)
+    return layer
+
+
+def _find_dependencies(root: metadata.Distribution) -> list[metadata.Distribution]:
+    found: dict[str, metadata.Distribution] = {}
+    waiting = [(root, {""})]
+    while waiting:
+        distribution, extras = waiting.pop()
+        for needed in map(Requirement, distribution.requires or ()):
+            applies = needed.marker is None or any(needed.marker.evaluate({"extra": extra}) for extra in extras)
+            if applies and needed.name not in found:
+                found[needed.name] = metadata.distribution(needed.name)
+                waiting.append((found[needed.name], {"", *needed.extras}))
+    return list(found.values())
+
+
+def _add_distribution(layer: Layer, site: Path, distribution: metadata.Distribution) -> None:
+    home = Path(str(distribution.locate_file("")))
+    names = [str(file) for file in distribution.files or () if ".." not in file.parts]
+    bytecode = [importlib.util.cache_from_source(name) for name in names if name.endswith(".py")]
+    for name in (*names, *bytecode):
+        if (home / name).is_file():
+            layer.add_file(site / name, home / name)
+    layer.add_libraries((home / name for name in names if name.endswith(".so")), bundled=home)
+
+
+_MARIADB = Recipe((_build_shell, _build_mariadb), ("docker-entrypoint.sh",), ("mariadbd",))
+RECIPES: Mapping[str, Recipe] = {
+    "pause": Recipe((_build_shell,), ("sleep", "infinity")),
+    "busybox": Recipe((_build_shell,), command=("sh",)),
+    "etcd": Recipe((_build_shell, _build_etcd), command=("etcd",)),
+    "kvapp": Recipe((_build_shell, _build_python, _build_kvapp), ("python3", "-u", "/opt/kvapp.py")),
+    "mariadb": _MARIADB,
+    "mariadb-safe": replace(_MARIADB, env={"MARIADB_LAUNCHER": "mysqld_safe"}),
+    "hamgr": Recipe(
+        (_build_shell, _build_python, _build_hamgr),
+        ("hamgrd",),
+        env={"PATH": f"{_VENV}/bin:{SEARCH_PATH}", "PYTHONDONTWRITEBYTECODE": "1"},
+        user="65532:65532",
+    ),
+}

@@ -1,0 +1,1 @@
+"""The back end that runs Kubernetes' own programs and containerd on the sandbox's machines."""
