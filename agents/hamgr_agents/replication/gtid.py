@@ -108,6 +108,10 @@ class Writers:
                 found[domain] = min(at - 1, found.get(domain, at))
         return found
 
+    def has_mark(self) -> bool:
+        """Return whether this is the history of a set that hamgr has run."""
+        return any(is_mark(server) for _, server in self.last)
+
     def has_of(self, server: int) -> bool:
         """Whether anything is here that ``server`` wrote."""
         return any(writer == server for _, writer in self.last)

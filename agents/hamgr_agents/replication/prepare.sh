@@ -182,10 +182,20 @@ tell_progress() { # to whoever connects: the phase, and how many MiB there are
     helpers="$helpers $!"
 }
 
+last_in() { # the last GTID of a domain: last_in DOMAIN STATE
+    printf '%s\n' "$2" | tr , '\n' | grep "^$1-" | sort -t- -k3,3n | tail -n 1
+}
+
 positions() { # the statements that give a copy its place in the replication
     gtid=$(cut -f3 "$incoming"/*_binlog_info | tr -d '\n')
     state=$(cat "$incoming/hamgr-state")
     after=$(cat "$incoming/hamgr-state-after" 2>/dev/null) || :
+    # A backup reports gtid_current_pos, which follows a gtid_slave_pos that somebody has set. Where the donor's binary
+    # log has not moved during the copy, that log tells the position.
+    [ -z "$after" ] || gtid=$(for each in $(printf %s "$gtid" | tr , ' '); do
+        logged=$(last_in "${each%%-*}" "$after")
+        if [ "$logged" = "$(last_in "${each%%-*}" "$state")" ]; then echo "$logged"; else echo "$each"; fi
+    done | grep . | paste -sd, -)
     for each in $(printf %s "$after,$gtid" | tr , ' '); do # the state was read before the copy was made: raise it
         ! has "$each" || state=$(printf %s "$state" | tr , '\n' | grep -v "^${each%-*}-" | tr '\n' ',')$each
     done

@@ -9,9 +9,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from hamgr_agents.replication.accounts import keep_replica_account
-from hamgr_agents.replication.group import Away, Group, each_at_once, left
+from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
+from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
-from hamgr_agents.replication.record import LOST, Handover, SetRecord
+from hamgr_agents.replication.record import LOST, Cause, Handover, SetRecord
 from hamgr_agents.replication.recovery import (
     IF_LOST,
     SET_BACK,
@@ -37,6 +38,7 @@ from hamgr_agents.replication.steps import (
     end_stuck_readers,
     follow_nobody,
     open_for_writes,
+    repair_position,
     rescue,
     set_history,
     stop_following,
@@ -115,6 +117,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
                 _compare(group, record, look(session))
                 if record.anew and (unapplied := _apply_all(group, session, until)):  # on a snapshot of a replica
                     raise Refused(f"no set begins: {unapplied}. To do without that: {group.loss_order}")
+                _note_ceilings(group, record, look(session))
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
             if last is None and master != group.me:
@@ -171,6 +174,13 @@ def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
     each_at_once(end, [number for number in numbers if number not in group.lost])
 
 
+def _note_ceilings(group: Group, record: SetRecord, own: Seen) -> None:
+    """Record where the master resumes, for replicas that are down: its disk may have been restored from a snapshot."""
+    located = each_at_once(group.locate, [number for number in {*record.disks, *record.told} if number != group.me])
+    if down := [number for number, at in located.items() if group.is_gone(number) or isinstance(at, NoPod)]:
+        group.update(lambda now: now.with_ceilings(down, own.kept()))
+
+
 def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
     """The master was restarted, or gets its role back: it has everything, and its replicas are as armed as before."""
     if record.anew and not look(session).has():
@@ -188,6 +198,8 @@ def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> 
             stop_following(session)
             set_history(session, seen.state.joined(seen.unlogged))
         follow_nobody(session)  # first: with the mark, one that follows counts as replaced since
+        repair_position(session)
+        apply_without_waiting(session)
         write_mark(session, record.mark)
         marked = look(session).state
         group.update(lambda now: now.having_reached(group.me, marked))
@@ -212,7 +224,7 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
         if number in record.armed and _has_more(seen, own, own.kept()):
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
     has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
-    if record.is_outdated(master_follows=own.replication is not None) and not has_not_begun:
+    if record.is_outdated(master_follows=own.follows_an_instance()) and not has_not_begun:
         raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
 
 
@@ -259,10 +271,14 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
             told = f"{name} and {old} each have transactions that the other never had"
             raise Refused(f"{told}: {how_to_choose(group.resource)}", master)
         return _by_order(group, session, record, until, accepted_by)
+    if doubt := _why_not_comparable(group, record, own, seen):
+        if not accepted_by:
+            raise Refused(f"{name} is not promoted: {doubt}", master)
+        return _by_order(group, session, record, until, accepted_by)
     filtered = own.why_no_copy(had_filter=True) if own.filters() or group.me in record.incomplete else ""
     if filtered and not accepted_by:
         raise Refused(f"{name} is not promoted: {filtered}", master)
-    if record.is_outdated(master_follows=seen.replication is not None):
+    if record.is_outdated(master_follows=seen.follows_an_instance()):
         if own.replication is not None and accepted_by:
             return _by_order(group, session, record, until, accepted_by)
         if own.replication is not None:
@@ -297,18 +313,29 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     return Promoted(f"promoted {name}: it has all that {old} has written")
 
 
+def _why_not_comparable(group: Group, record: SetRecord, own: Seen, master: Seen) -> str:
+    """Return why reaching the master's position would not prove that this instance has its data."""
+    cause = find_break(group, record, group.me, own)
+    if cause is not None and not (cause is Cause.DIVERGED and own.state.beyond(master.state)):
+        return explain(cause, group.names[group.me])
+    return why_position_is_unreliable(record, own) if own.replication or not own.kept().covers(master.written) else ""
+
+
 def _by_order(group: Group, session: Session, record: SetRecord, until: float, accepted_by: str) -> Promoted:
     """Where the record does not tell who has what, and an operator has chosen this one. No other master takes writes.
     Raises Refused."""
     name = group.names[group.me]
     unapplied = _apply_all(group, session, until)
     own = look(session)
+    is_unproven = find_break(group, record, group.me, own) or (group.me in record.armed and not own.is_member)
     heard, in_doubt = _hear_out(group, own)
     if (better := surpassing(record, group.me, own, heard)) is not None:
         told = f"{name} is not promoted: {group.name(better)} has all that it has, and more"
         if group.me in record.unrelated:  # or it only seems so: they may have a third history
             raise Refused(f"{told}: name its node, or else `hamgr reseed` it first", better)
         raise Refused(told, better, has_more=True)
+    if is_unproven:
+        in_doubt |= heard.keys()
     behind = left_behind(record, group.me, own, heard, in_doubt)
     if record.master == group.me:
         mark = new_mark()
@@ -515,6 +542,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if number in record.armed and is_blank:
         raise NotYet("its data say nothing of having followed: what it has acknowledged may be missing")
+    if number in record.armed and not record.is_guess and (why := why_position_is_unreliable(record, seen)):
+        raise NotYet(why)
     return _as_heard(group, record, number, seen, unapplied)
 
 
@@ -529,6 +558,12 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
         return Heard(group.names[number], seen.has() if counts else Position(), told, apart=True, given_up=True)
     if record.master is not None and number not in {*record.told, *record.armed} and not record.has_had_a_part(number):
         return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
+    if cause := find_break(group, record, number, seen):
+        has = (unapplied.has if unapplied else seen.has()) if number in record.armed else Position()
+        why = _why_not(seen, record, number) or explain(cause, group.names[number])
+        return Heard(group.names[number], has, why, True, seen.applied, seen.state)
+    if record.master is not None and seen.replication and (why := why_position_is_unreliable(record, seen)):
+        return Heard(group.names[number], seen.written if seen.is_member else Position(), why, apart=True)
     is_errant = not seen.has().covers(seen.written)
     if unapplied is not None:  # others may have all of that, and be promoted
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied, seen.state)
@@ -553,7 +588,10 @@ def check_successor(group: Group, number: int) -> None:
     else:
         lag_s = group.terms.lag_s
         lags = f"it is more than {lag_s:g} s behind (max_lag)" if seen.behind_s() > lag_s else ""
-        why = _why_not(seen, group.record(), number) or lags
+        record = group.record()
+        cause = find_break(group, record, number, seen)
+        doubt = explain(cause, group.name(number)) if cause else why_position_is_unreliable(record, seen)
+        why = _why_not(seen, record, number) or doubt or lags
     if why:
         raise Refused(f"{group.names[group.me]} goes on as the master, {group.name(number)} cannot take over: {why}")
 
@@ -568,9 +606,10 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
     """
     _end_late_sessions(group, group.others())
     with writing(group.locate(group.me), group.admit, left(until)) as session:
-        seen = look(session)
+        record, seen = group.record(), look(session)
         if seen.read_only:
             return
+        note_reset(group, record, seen)
         note_events(group, session, seen)
         if handover_s is not None:  # on record first: once it is closed, writes would wait for that as well
             until = min(until, time.monotonic() + handover_s)

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, is_mark, position, writers
@@ -23,6 +24,28 @@ LOST = "what was on record of the set was lost"
 
 Copies = Mapping[int, tuple[str, str]]
 """For each instance, which copy of the data is meant: its disk, and by which order it was made."""
+
+
+class Cause(StrEnum):
+    """Why a replica's history is not the master's."""
+
+    DIVERGED = "diverged"
+    REPOSITIONED = "repositioned"
+    MASTER_RESET = "master-reset"
+    MASTER_ROLLED_BACK = "master-rolled-back"
+
+
+@dataclass(frozen=True, slots=True)
+class Exclusion:
+    """A copy of the data that may not follow or be promoted, whatever its GTIDs say later. disk, seed: see `Copies`."""
+
+    disk: str
+    seed: str
+    cause: Cause
+
+    def applies_to(self, disk: str, seed: str) -> bool:
+        """Return whether an instance with this disk and reseed request still has the excluded copy."""
+        return _is_same_copy((self.disk, self.seed), disk, seed)
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +79,9 @@ class SetRecord:
     # have been written under one server_id, and then their GTIDs tell so only until the master has counted further
     mark: int = 0  # that this master's history gets before any write; 0: none
     reached: Writers = field(default_factory=Writers)  # was on the master's disk, and unless `alone` on a replica's
+    excluded: Mapping[int, Exclusion] = field(default_factory=dict)
+    ceilings: Mapping[int, str] = field(default_factory=dict)  # replicas that were down when the master restarted, and
+    # the master's position then: one that comes back with more has numbers that the master has used again
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -138,6 +164,11 @@ class SetRecord:
     def _carried_on(self, new: SetRecord, master: int) -> SetRecord:
         """The record of another term, with what holds whoever is the master."""
         incomplete = {n: copy for n, copy in self.incomplete.items() if n != master}
+        excluded = {n: each for n, each in self.excluded.items() if n != master}
+        ceilings = {n: at for n, at in self.ceilings.items() if n != master}
+        if master in self.excluded:  # the set changes its history: the new mark tells who shares that
+            excluded, ceilings = {n: each for n, each in excluded.items() if each.cause is not Cause.DIVERGED}, {}
+        new = replace(new, excluded=excluded, ceilings=ceilings)
         return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=self.unrelated)
 
     def gone_back_to(self, number: int, copies: Copies) -> SetRecord:
@@ -159,6 +190,28 @@ class SetRecord:
         its data are another copy. seed: as in `with_copy`."""
         anew = apart and not self.has_had_a_part(number)
         return replace(self, unrelated=_marked(self.unrelated, number, disk, seed, anew=anew))
+
+    def with_exclusion(self, number: int, copy: tuple[str, str], cause: Cause | None) -> SetRecord:
+        """Return the record with this copy of an instance's data excluded; None only drops an earlier copy's entry."""
+        if number in self.excluded and self.excluded[number].applies_to(*copy):
+            return self
+        others = {n: each for n, each in self.excluded.items() if n != number}
+        return replace(self, excluded=others if cause is None else others | {number: Exclusion(*copy, cause)})
+
+    def with_ceilings(self, numbers: Iterable[int], at: Position) -> SetRecord:
+        """Return the record after the master has resumed at this position while these replicas were down."""
+        lower = {n: str(at) for n in numbers if n not in self.ceilings or position(self.ceilings[n]).covers(at)}
+        return replace(self, ceilings={**self.ceilings, **lower})
+
+    def after_reset(self, copies: Copies, mark: int) -> SetRecord:
+        """Return the record after RESET MASTER on the master: a new history that no existing replica shares."""
+        alone = self.alone or "RESET MASTER erased its binary log"
+        record = replace(self, alone=alone, mark=mark, reached=Writers(), unheard={}, ceilings={})
+        for number in {*self.disks, *self.armed, *self.replaced}:
+            disk, seed = copies.get(number, ("", ""))
+            if number != self.master:
+                record = record.with_exclusion(number, (disk or self.disks.get(number, ""), seed), Cause.MASTER_RESET)
+        return record
 
     def _missed(self, absent: int, state: Writers, server: int, at: str) -> str:
         """Of the promotions that somebody has missed, and of which something is left: the first, and all with marks."""
@@ -190,7 +243,10 @@ class SetRecord:
         unheard = {n: t for n, t in self.unheard.items() if n != number}
         told = self.told if self.master is None else {**self.told, number: self.master}
         armed = self.armed | {number}
-        found = replace(self, armed=armed, alone=alone, replaced=replaced, unheard=unheard, told=told)
+        ceilings = {n: at for n, at in self.ceilings.items() if n != number}
+        found = replace(
+            self, armed=armed, alone=alone, replaced=replaced, unheard=unheard, told=told, ceilings=ceilings
+        )
         return found.with_disk(number, disk)
 
     def disarmed(self, number: int) -> SetRecord:
@@ -223,7 +279,14 @@ class SetRecord:
             "disabled_events": sorted(self.disabled_events),
             "incomplete": {str(n): list(copy) for n, copy in sorted(self.incomplete.items())},
             "unrelated": {str(n): list(copy) for n, copy in sorted(self.unrelated.items())},
+            "excluded": {str(n): [e.disk, e.seed, e.cause.value] for n, e in sorted(self.excluded.items())},
+            "ceilings": {str(n): at for n, at in sorted(self.ceilings.items())},
         }
+
+
+def _is_same_copy(known: tuple[str, str], disk: str, seed: str) -> bool:
+    known_disk, known_seed = known
+    return seed in ("", known_seed) and (disk == known_disk or not (disk and known_disk))
 
 
 def _marked(marks: Copies, number: int, disk: str, seed: str, *, anew: bool) -> Copies:
@@ -231,7 +294,7 @@ def _marked(marks: Copies, number: int, disk: str, seed: str, *, anew: bool) -> 
     others = {n: copy for n, copy in marks.items() if n != number}
     if number in marks:
         marked_disk, marked_seed = marks[number]
-        if seed in ("", marked_seed) and (disk == marked_disk or not (disk and marked_disk)):
+        if _is_same_copy(marks[number], disk, seed):
             return others | {number: (marked_disk or disk, marked_seed)}
     return others | {number: (disk, seed)} if anew else others
 
@@ -262,6 +325,10 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),
             incomplete={int(n): (str(d), str(s)) for n, (d, s) in (value.get("incomplete") or {}).items()},
             unrelated={int(n): (str(d), str(s)) for n, (d, s) in (value.get("unrelated") or {}).items()},
+            excluded={
+                int(n): Exclusion(str(d), str(s), Cause(c)) for n, (d, s, c) in (value.get("excluded") or {}).items()
+            },
+            ceilings={int(n): str(position(at)) for n, at in (value.get("ceilings") or {}).items()},
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read ({error}): correct or delete it") from error

@@ -173,6 +173,8 @@ def _of_the_set(seen: Seen) -> Position:
 
 def _are_related(record: SetRecord, me: int, own: Seen, other: int, seen: Seen) -> bool:
     """Whether their GTIDs can be compared: those of two histories say nothing of each other."""
+    if (me in record.excluded) != (other in record.excluded):
+        return False
     return (me in record.unrelated) == (other in record.unrelated) and not own.state.has_parted(seen.state)
 
 

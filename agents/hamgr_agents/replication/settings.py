@@ -19,6 +19,18 @@ argument, since an image's entry point fills a new data directory by a server wi
 A replica applies all that it has acknowledged: arguments can add to the filters of my.cnf, and not take them away."""
 _OF_A_SET = "hamgr_replica_[0-9a-f]{8}"
 
+GUARD_ERROR = 31054
+APPLIER_GUARD = (
+    "EXECUTE IMMEDIATE IF(@@read_only AND @@gtid_binlog_state REGEXP '-[2-4][0-9]{9}-' AND (@@sql_slave_skip_counter "
+    "OR CONCAT(',', @@gtid_slave_pos, ',/,', @@gtid_binlog_state, ',') "
+    "REGEXP ',(?<gtid>[0-9-]+),(?=.*/)(?!.*/.*,(?P=gtid),)'), "
+    f"'SIGNAL SQLSTATE ''45000'' SET MYSQL_ERRNO = {GUARD_ERROR}', 'DO 0')"
+)
+"""The `init_slave` statement, which runs whenever the SQL thread starts. On a replica whose history has a mark, it
+fails if transactions are to be skipped or if a GTID of gtid_slave_pos is not in gtid_binlog_state. The server has to
+check this itself: after the first transaction beyond a gap, no monitor could see the gap."""
+SET_GUARD = "SET GLOBAL init_slave = '{}'".format(APPLIER_GUARD.replace("'", "''"))
+
 
 ACCOUNTS = "hamgr_replica_"
 """How each of `replica_account` begins."""
@@ -37,7 +49,8 @@ def at_start(account: str) -> str:
     others = f"SELECT user, host FROM mysql.global_priv WHERE user REGEXP '^{_OF_A_SET}$' AND user <> '{own}'"
     drop = "EXECUTE IMMEDIATE CONCAT('DROP USER ', QUOTE(other.user), '@', QUOTE(other.host))"
     loop = f"DECLARE EXIT HANDLER FOR 1049, 1146 BEGIN END; FOR other IN ({others}) DO {drop}; END FOR;"
-    return f"{_SETTINGS}\nSET SESSION sql_log_bin = 0, SESSION sql_mode = '';\nBEGIN NOT ATOMIC {loop} END;"
+    session = "SET SESSION sql_log_bin = 0, SESSION sql_mode = '';"
+    return f"{_SETTINGS}\n{SET_GUARD};\n{session}\nBEGIN NOT ATOMIC {loop} END;"
 
 
 DURABLE = (

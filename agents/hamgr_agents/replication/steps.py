@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
-from hamgr_agents.replication.view import HEARTBEAT_S, Replication, replica_hosts, replication
+from hamgr_agents.replication.view import HEARTBEAT_S, RESCUE_RETRY_S, Replication, look, replica_hosts, replication
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
 
 _LOCKED_OUT = 1205  # ER_LOCK_WAIT_TIMEOUT
@@ -84,11 +84,16 @@ def follow(session: Session, source: Source) -> None:
     """
     import pymysql
 
+    if look(session).outside_source is not None:
+        follow_nobody(session)
     now = replication(session)
     if now is not None:
         with session.patience(_SILENT_MASTER_S):
             session.run("STOP SLAVE")
     session.run("SET GLOBAL read_only = 1")
+    repair_position(session)
+    if int(session.one("SELECT @@sql_slave_skip_counter")):
+        session.run("SET GLOBAL sql_slave_skip_counter = 0")
     if now is None:  # whoever has demoted it may have died before its clients were ended: they are to find the new one
         end_clients(session)
         end_stuck_readers(session)
@@ -113,7 +118,14 @@ def follow(session: Session, source: Source) -> None:
         session.run(to, *told)
     # The period last: each CHANGE MASTER that does not name it sets it back.
     _run_synced(session, f"CHANGE MASTER TO MASTER_DEMOTE_TO_SLAVE = 1, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}")
+    session.run("SET GLOBAL gtid_slave_pos = @@gtid_slave_pos")  # rewrites the table, which a dump may have replaced
     session.run("START SLAVE")
+
+
+def repair_position(session: Session) -> None:
+    """Rewind a gtid_slave_pos that is beyond a member's binary log. Replication must be stopped."""
+    if look(session).jumped:
+        session.run("SET GLOBAL gtid_slave_pos = @@gtid_binlog_pos")
 
 
 def _run_synced(session: Session, statement: str) -> None:
@@ -200,8 +212,7 @@ def check_mark(session: Session) -> None:
 
 
 def write_mark(session: Session, mark: int) -> None:
-    """Write a transaction that changes nothing under that `server_id`. For a server that applies nothing any more."""
-    apply_without_waiting(session)
+    """Write a transaction that changes nothing under that `server_id`. It waits for a replica if commits do."""
     session.run(f"SET STATEMENT server_id = {mark} FOR FLUSH PRIVILEGES")
 
 
@@ -217,6 +228,7 @@ def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Co
     """Follow nobody any more, and take writes. waits: each commit waits until a replica has acknowledged it.
     disabled: the scheduled events that are not to run, as `disabled_events` names them."""
     follow_nobody(session)
+    repair_position(session)
     _count_as_applied(session)
     if events:
         _enable_events(session, disabled)
@@ -428,6 +440,11 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if now is None or now.sql or now.io != "No":
         return 0
     _note_last_statement(session, now)
+    seen = look(session)
+    if seen.jumped or seen.outside_source or now.refused or (seen.is_member and now.repositioned):
+        return 0  # the relay log may begin after a gap
+    if sure and seen.is_member and seen.is_behind_its_log():
+        raise NotYet("its gtid_slave_pos is behind its binary log")
     have = position(str(session.one("SELECT @@gtid_slave_pos")))
     found = _all_received(session, now, have)
     why = ""
@@ -464,7 +481,9 @@ def _apply(session: Session, file: str, start: int, end: Position, wait_s: float
     apply_without_waiting(session)
     session.run("SET GLOBAL slave_parallel_threads = 0")  # the server would crash with more
     try:
-        session.run("CHANGE MASTER TO MASTER_USE_GTID = no, RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s", file, start)
+        ours = f"MASTER_CONNECT_RETRY = {RESCUE_RETRY_S}, MASTER_HEARTBEAT_PERIOD = {HEARTBEAT_S}"
+        place = "RELAY_LOG_FILE = %s, RELAY_LOG_POS = %s"
+        session.run(f"CHANGE MASTER TO MASTER_USE_GTID = no, {place}, {ours}", file, start)
         session.run("START SLAVE SQL_THREAD")
         why = _why_unapplied(session, end, time.monotonic() + wait_s)
         session.run("STOP SLAVE")

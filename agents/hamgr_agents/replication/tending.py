@@ -9,11 +9,19 @@ from math import inf
 
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
+from hamgr_agents.replication.continuity import (
+    explain,
+    find_break,
+    is_stored_position_wrong,
+    note_reset,
+    record_exclusion,
+    was_reset,
+)
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
-from hamgr_agents.replication.gtid import Position, Writers, highest
-from hamgr_agents.replication.record import LOST, SetRecord
+from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
+from hamgr_agents.replication.record import LOST, Cause, SetRecord
 from hamgr_agents.replication.recovery import how_to_choose
-from hamgr_agents.replication.settings import report_host, server_id
+from hamgr_agents.replication.settings import SET_GUARD, report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
     acknowledge,
@@ -27,6 +35,7 @@ from hamgr_agents.replication.steps import (
     set_history,
     stop_receiving,
     unacknowledged,
+    write_mark,
 )
 from hamgr_agents.replication.view import (
     HEARTBEAT_S,
@@ -153,6 +162,8 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         with group.session(group.me) as session:
             seen, hosts = look(session), replica_hosts(session)
             foreign = _foreign(group, record, session, hosts, since)
+        if note_reset(group, record, seen):
+            continue
         replicas, copied = _replicas(group, record, since), _holds_up_a_copy(group, seen)
         silent = {number: _silent_at(group, number, each, seen.written, since) for number, each in replicas.items()}
         dead = frozenset(number for number, at in silent.items() if at and _as_replica(number) in hosts)
@@ -161,6 +172,7 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
             _note_reached(group, record, seen, replicas, since)
+            _restore_mark(group, record, seen)
             return replace(_missing(record, seen, replicas), alone=alone, foreign=foreign)
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
@@ -195,9 +207,7 @@ def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[in
     """Keep `SetRecord.reached` up. What the master has written need not be on its disk yet; what a replica has
     received from it is."""
     further = f"{group.names[group.me]} has come further"
-    if record.is_set_back(seen.state):  # while it took writes: somebody has said RESET MASTER
-        group.update(lambda now: replace(now, reached=Writers()) if now == record else now)
-    elif since(further, bool(seen.state.beyond(record.reached))) > _REACHED_S:
+    if since(further, bool(seen.state.beyond(record.reached))) > _REACHED_S or record.reached.lacks_marks(seen.state):
         since(further, False)
         has = highest(each.has for number, each in replicas.items() if number in record.armed and each.receives())
         if record.alone and not (seen.waits_s or seen.without_space):
@@ -205,6 +215,17 @@ def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[in
                 await_sync(session)
             has = seen.written
         group.update(lambda now: now.having_reached(group.me, seen.state.at_most(has)) if now == record else now)
+
+
+def _restore_mark(group: Group, record: SetRecord, seen: Seen) -> None:
+    """Give the master's history a mark again after RESET MASTER, as soon as that commit would not wait."""
+    if (seen.is_member and not record.lacks_mark(seen.state)) or seen.without_space or (seen.waits and record.alone):
+        return
+    with writing(group.locate(group.me), group.admit, TURN_S) as session:
+        if not look(session).read_only:
+            write_mark(session, record.mark if record.lacks_mark(seen.state) else new_mark())
+            marked = look(session).state
+            group.update(lambda now: now.having_reached(group.me, marked) if now.alone else now)
 
 
 def _as_replica(number: int) -> tuple[int, str]:
@@ -276,7 +297,7 @@ def _replicas(group: Group, record: SetRecord, since: Since) -> dict[int, Replic
     for number, each in found.items():
         name = group.names[number]
         if isinstance(each, Replica):
-            replica = each
+            replica = replace(each, trouble=each.trouble or "is kept out") if number in record.excluded else each
         else:
             is_away = isinstance(each, Away) or is_silence(each)
             replica = Replica(name, trouble=f"does not answer ({said(each)})", heard="" if is_away else None)
@@ -375,6 +396,11 @@ def tend_replica(group: Group, since: Since) -> State:
     As with the master, a promotion never has to wait until a master that is dead has not answered.
     """
     record, seen = group.record(), group.look_at(group.me)
+    if not seen.guarded:  # started by an earlier release, or changed by SET GLOBAL
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            if seen.jumped and seen.replication is not None:
+                session.run("STOP SLAVE SQL_THREAD")
+            session.run(SET_GUARD)
     if record.master is None:
         return State("waits for the first promotion", "nobody was promoted yet")
     if record.master == group.me:
@@ -400,9 +426,19 @@ def tend_replica(group: Group, since: Since) -> State:
     if master.read_only and (why := _why_master_lacks(group, record, record.master, master)):  # that is not errant
         state = _state(group, record, seen, since, why)
         return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
-    if record.is_outdated(master_follows=master.replication is not None):
+    if record.is_outdated(master_follows=master.follows_an_instance()):
         return State("the record of the set is older than its servers", fit=seen.replication is None)
+    if was_reset(record, master):  # the master's monitor puts that on record
+        return _excluded(group, Cause.MASTER_RESET, seen, master)
     apart = _apart(record, group.me, seen, master)
+    cause = find_break(group, record, group.me, seen)
+    if not master.read_only:
+        has_diverged = apart and record.has_had_a_part(group.me) and group.me not in record.unrelated
+        record_exclusion(group, record, Cause.DIVERGED if has_diverged else cause)
+    if cause is Cause.MASTER_RESET or (cause and not apart):
+        if not master.read_only:
+            _disarm(group, record, seen)
+        return _excluded(group, cause, seen, master)
     is_unknown = master.written and not (seen.written or seen.is_unlogged())
     if is_unknown and not record.has_had_a_part(group.me):  # a restored backup, which may be the right data
         apart = apart or seen.state
@@ -425,9 +461,16 @@ def tend_replica(group: Group, since: Since) -> State:
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
         told = f"cannot get on from the master's binary log: {trouble}"
         return State(told, told, broken=True, stranded=not master.read_only)
+    if seen.is_member and seen.replication is not None and seen.replication.broken and seen.is_behind_its_log():
+        told = "replication stopped: its gtid_slave_pos is behind its binary log, so it needs a new copy of the data"
+        return State(told, told, broken=True, stranded=not master.read_only)
     if not master.read_only:
         _end_lost_connection(group, record.master, seen.replication)
-    if not master.read_only and (seen.receives_in_silence() or not _follows(group, record, seen.replication)):
+    if not master.read_only and (
+        seen.receives_in_silence()
+        or not _follows(group, record, seen.replication)
+        or _needs_position_repair(group, seen)
+    ):
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
                 if not _reconnected(group, session, record):
@@ -438,6 +481,25 @@ def tend_replica(group: Group, since: Since) -> State:
     elif not master.read_only:
         _note_disk(group, record, seen)
     return _state(group, record, seen, since, "")
+
+
+def _needs_position_repair(group: Group, seen: Seen) -> bool:
+    """Return whether a dump or a DBA has changed this replica's position. Following anew repairs that."""
+    now = seen.replication
+    if now is None or not seen.is_member:
+        return False
+    if not now.sql:
+        return bool(seen.jumped) or now.refused or "gtid_slave_pos" in now.trouble
+    with group.session(group.me) as session:
+        return is_stored_position_wrong(session, seen)
+
+
+def _excluded(group: Group, cause: Cause, seen: Seen, master: Seen) -> State:
+    """Return the state of a replica whose history is broken, though its GTIDs may not show it."""
+    why = explain(cause, group.names[group.me])
+    known = seen.state.joined(master.state)  # GTIDs cannot select anything for the ledger; a reseed keeps the logs
+    needs_review = cause is Cause.MASTER_ROLLED_BACK  # it has the only copy of acknowledged rows
+    return State(f"kept out: {why}", why, broken=True, apart=seen.state, masters=known, older=needs_review)
 
 
 def _end_lost_connection(group: Group, master: int, now: Replication | None) -> None:
@@ -561,7 +623,7 @@ def _follows(group: Group, record: SetRecord, now: Replication | None) -> bool:
         return False
     if now.code == _ACCESS_DENIED and now.io != "Yes":
         return False
-    known = group.me in record.armed and group.me not in record.unheard
+    known = group.me in record.armed and group.me not in record.unheard and group.me not in record.ceilings
     return now.broken or (now.sql and now.io != "No" and known)
 
 
@@ -601,6 +663,8 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
     def following(now: SetRecord) -> SetRecord:
         if now.master != record.master:
             raise NotYet("another instance has just been promoted")
+        if group.me in now.excluded:
+            raise NotYet("it has just been kept out")
         return now.following(group.me, forgotten, group.disk(group.me))
 
     group.update(following)

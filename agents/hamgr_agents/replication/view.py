@@ -5,14 +5,18 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, position, writers
+from hamgr_agents.replication.settings import ACCOUNTS, APPLIER_GUARD, GUARD_ERROR
 from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session
 
 HEARTBEAT_S = 0.25
 """How often a master that has nothing to send tells its replicas so."""
+RESCUE_RETRY_S = 86399
+"""The MASTER_CONNECT_RETRY that tells hamgr's own replay of a relay log from a DBA's CHANGE MASTER."""
+_REFUSED = "it would skip or repeat transactions, because gtid_slave_pos or sql_slave_skip_counter was changed"
 _GLANCE_S = 0.1
 _READERS = "SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Binlog Dump'"
 _FILTER = re.compile(r"Replicate_.*_(DB|Table|Ids)")
@@ -37,6 +41,17 @@ class Replication:
     account: str = ""  # by which it logs in at the master
     heard: str = ""  # changes with each event or heartbeat that comes
     heartbeat_s: float = HEARTBEAT_S  # another one after somebody's CHANGE MASTER
+    repositioned: bool = False  # somebody other than hamgr has told it to replicate by file and offset
+
+    @property
+    def refused(self) -> bool:
+        """Whether `APPLIER_GUARD` has kept the SQL thread from starting."""
+        return self.broken and self.code == GUARD_ERROR
+
+    @property
+    def made_by_hamgr(self) -> bool:
+        """Whether hamgr configured this connection, so that its source was an instance of a set."""
+        return self.account.startswith(ACCOUNTS.rstrip("_")) or self.heartbeat_s == HEARTBEAT_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +69,18 @@ class Seen:
     acknowledges: bool  # whether its receiving thread acknowledges
     replication: Replication | None
     unlogged: Writers = field(default_factory=Writers)  # of gtid_slave_pos, what its binary log knows nothing of
+    is_member: bool = False  # its binary log has a mark, and so everything that it has applied since
+    jumped: Writers = field(default_factory=Writers)  # a member's gtid_slave_pos beyond its binary log: not counted
+    guarded: bool = True  # init_slave is APPLIER_GUARD
+    outside_source: Replication | None = None  # a member's connection to a server outside the set
+
+    def follows_an_instance(self) -> bool:
+        """Return whether hamgr has made it a replica since it was last promoted."""
+        return self.replication is not None and self.replication.made_by_hamgr
+
+    def is_behind_its_log(self) -> bool:
+        """Return whether its position is before transactions of other servers that its binary log has."""
+        return any(server != self.server_id for _, server in self.state.since(self.applied).last)
 
     def has(self) -> Position:
         """Everything that is applied here, or received and waiting for that. Of one that follows, what it has written
@@ -100,7 +127,7 @@ class Seen:
 
 _LOOK = (
     "SELECT @@read_only, @@server_id, @@gtid_binlog_pos, @@gtid_slave_pos, @@gtid_binlog_state, "
-    "@@rpl_semi_sync_master_enabled, "
+    "@@rpl_semi_sync_master_enabled, @@init_slave, @@report_user, "
     f"(SELECT MAX(time_ms) FROM {UNACKNOWLEDGED}), {STARVING}"
 )
 
@@ -111,12 +138,12 @@ def look(session: Session) -> Seen:
     It has to answer also while commits wait for an acknowledgement. With a second one behind the first, whoever reads
     information_schema.global_status waits as well; SHOW STATUS for one name does not.
     """
-    read_only, server_id, written, applied, state, waits, oldest_ms, starving = session.rows(_LOOK)[0]
+    read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving = session.rows(_LOOK)[0]
     follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
     logged = writers(_text(state))
     unlogged = writers(_text(applied)).beyond(logged)
-    return Seen(
+    seen = Seen(
         read_only=bool(int(read_only)),
         server_id=int(server_id),
         written=position(_text(written)),
@@ -128,7 +155,22 @@ def look(session: Session) -> Seen:
         acknowledges=[_text(value) for _, value in acknowledges] == ["ON"],
         replication=follows,
         unlogged=unlogged,
+        guarded=_text(guard) == APPLIER_GUARD,
     )
+    return _correct_by_binary_log(seen, logged, _text(account)) if logged.has_mark() else seen
+
+
+def _correct_by_binary_log(seen: Seen, logged: Writers, account: str) -> Seen:
+    """Return a member's state without what its binary log does not confirm. account: that of the set's replicas."""
+    source = seen.replication
+    member = replace(seen, is_member=True, state=logged, unlogged=Writers())
+    if source is not None and not source.made_by_hamgr and source.account != account:
+        member, source = replace(member, replication=None, outside_source=source), None
+    # A running SQL thread has passed the guard. It is ahead of the binary log after transactions that change nothing.
+    if not seen.unlogged or (source is not None and source.sql and seen.guarded):
+        return member
+    source = source and replace(source, received=Position())
+    return replace(member, jumped=seen.unlogged, applied=seen.written, replication=source)
 
 
 def replication(session: Session) -> Replication | None:
@@ -184,13 +226,14 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         sql=row["Slave_SQL_Running"] == "Yes",
         received=position(_text(row["Gtid_IO_Pos"])),
         behind_s=None if behind is None else float(behind),
-        trouble=str(row["Last_SQL_Error"] or row["Last_IO_Error"] or ""),
+        trouble=_REFUSED if sql_code == GUARD_ERROR else str(row["Last_SQL_Error"] or row["Last_IO_Error"] or ""),
         code=sql_code or io_code,
         relay_file=str(row["Relay_Log_File"] or ""),
         broken=bool(sql_code) and row["Slave_SQL_Running"] != "Yes",
         by_gtid=row["Using_Gtid"] != "No",
         filters=tuple(name.lower() for name, value in row.items() if _FILTER.fullmatch(name) and value),
         account=str(row["Master_User"]),
+        repositioned=row["Using_Gtid"] == "No" and int(row["Connect_Retry"]) != RESCUE_RETRY_S,
         heartbeat_s=float(row["Slave_heartbeat_period"]),
         heard=f"{row['Master_Log_File']}:{row['Read_Master_Log_Pos']}+{row['Slave_received_heartbeats']}",
     )

@@ -49,6 +49,7 @@ class Walk:
     leanings: dict[str, float] = field(default_factory=dict)  # each history has much of some steps, few of others
     told: list[str] = field(default_factory=list)
     loses_disks: bool = False  # or else records: with both gone, nothing tells that a disk is an old one
+    tampers: bool = False  # a DBA changes GTID positions; the record is kept then
     snapshots: set[int] = field(default_factory=set)  # of whose disks there is one
 
     def running(self) -> list[int]:
@@ -64,8 +65,12 @@ class Walk:
         if self.loses_disks:
             choices += [(self.take_snapshot, up, 0.5), (self.restore, sorted(self.snapshots & self.made.gone), 1)]
             choices += [(self.go_back, sorted(self.snapshots.intersection(master)), 2)]
-        else:
+        elif not self.tampers:
             choices += [(self.lose_record, master, 1)]
+        if self.tampers:
+            choices += [(self.set_position, up, 1.5), (self.load_position_table, up, 1.5), (self.skip, replicas, 0.5)]
+            choices += [(self.set_sequence, master, 1), (self.reset_master, up, 0.4)]
+            choices += [(self.load_master_data, up if master else [], 0.5)]
         choices += [(self.reseed, replicas if master and self.made.record.master == self.master else [], 0.7)]
         choices += [(self.compare, master, 1.5)]
         choices += [(self.stop_io, replicas, 1.5), (self.stop_sql, replicas, 1), (self.kill, up, 2)]
@@ -83,13 +88,16 @@ class Walk:
         writable = [n for n in self.running() if not self.made.look(n).read_only]
         assert writable == ([] if self.master is None else [self.master]), f"{writable} take writes"
 
-    def write(self, number: int, *, dies: bool = False) -> None:
+    def write(self, number: int, *, dies: bool = False, skips: int = 0) -> None:
         """A few rows. Should a commit wait, the master's monitor lets it go on, unless the master dies before."""
         rows = range(self.rows, self.rows + self.chance.choice((1, 2, 5)))
         self.rows = rows.stop
 
         def client() -> None:
-            with suppress(*HINDERED), Session(self.made.databases[number].login("app", "app", 30)) as session:
+            account = ("root", "secret") if skips else ("app", "app")
+            with suppress(*HINDERED), Session(self.made.databases[number].login(*account, 30)) as session:
+                if skips:
+                    session.run("SET gtid_seq_no = %s", self.made.look(number).written.last.get(0, 0) + skips)
                 for row in rows:
                     session.run("INSERT INTO app.t VALUES (%s, %s)", row, number)
                     self.acknowledged.add(row)
@@ -104,6 +112,45 @@ class Walk:
 
     def die_writing(self, number: int) -> None:
         self.write(number, dies=True)
+
+    def set_sequence(self, number: int) -> None:
+        self.write(number, skips=self.chance.choice((2, 5, 1000)))
+
+    def some_gtid(self) -> str:
+        """Return a position at or near that of some server, so that numbers often agree by accident."""
+        at = self.made.databases[self.chance.choice(self.running())].sql("SELECT @@gtid_binlog_pos")[0][0] or "0-1-1"
+        origin, _, sequence = at.rpartition("-")
+        return f"{origin}-{max(int(sequence) + self.chance.choice((-2, 0, 0, 1, 3, 1000)), 1)}"
+
+    def reconfigure(self, number: int, *statements: str) -> None:
+        """Run statements with replication stopped, between two monitors. A relay log is applied first: START SLAVE
+        throws it away, which is a documented limit."""
+        seen = self.made.look(number)
+        restarts = seen.replication is not None and seen.replication.sql and seen.has() == seen.applied
+        self.told.append(f"    {statements}, restarts: {restarts}")
+        with suppress(pymysql.MySQLError):
+            self.made.databases[number].sql("STOP SLAVE", *statements, "START SLAVE" if restarts else "DO 0")
+
+    def set_position(self, number: int) -> None:
+        """As a dump made with --gtid does."""
+        self.reconfigure(number, f"SET GLOBAL gtid_slave_pos = '{self.some_gtid()}'")
+
+    def skip(self, number: int) -> None:
+        self.reconfigure(number, "SET GLOBAL sql_slave_skip_counter = 1")
+
+    def load_master_data(self, number: int) -> None:
+        file, offset, *_ = self.made.databases[self.master].sql("SHOW BINLOG STATUS")[0]
+        self.reconfigure(number, f"CHANGE MASTER TO MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {offset}")
+
+    def load_position_table(self, number: int) -> None:
+        """As a dump of all databases does. The server reads the row at its next start."""
+        _, server, sequence = self.some_gtid().split("-")
+        row = f"REPLACE INTO mysql.gtid_slave_pos VALUES (0, {1000 * len(self.told)}, {server}, {sequence})"
+        self.told.append(f"    {row}")
+        self.made.databases[number].sql("SET sql_log_bin = 0", row)
+
+    def reset_master(self, number: int) -> None:
+        self.reconfigure(number, "RESET MASTER")
 
     def lose_record(self, number: int) -> None:
         """An instance 0 that has not followed since it was replaced would begin a new set: that is documented."""
@@ -230,18 +277,22 @@ class Walk:
 
 
 @pytest.mark.parametrize("seed", long_after(1, SEEDS))
+@pytest.mark.parametrize("tampers", [False, True], ids=["faults", "jumps"])
 def test_no_history_loses_a_row_unannounced(
-    databases: Callable[[int], list[Database]], seed: int, monkeypatch: pytest.MonkeyPatch
+    databases: Callable[[int], list[Database]], seed: int, tampers: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tending, "_REACHED_S", 0.0)
     chance = random.Random(seed)
-    walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance, loses_disks=seed % 2 == 1)
+    walk = Walk(started(databases, chance.choice((2, 3, 3, 3))), chance, loses_disks=seed % 2 == 1, tampers=tampers)
     walk.made.copies = False
     for number in walk.running() if walk.loses_disks else ():
         walk.take_snapshot(number)
     try:
         for _ in range(STEPS):
             walk.step()
-        assert not any(SET_BACK in line for line in walk.told), "no disk was: each snapshot has made a new one"
+        was_reset = any(line.startswith("reset_master") for line in walk.told)
+        assert was_reset or not any(SET_BACK in line for line in walk.told), (
+            "no disk was: each snapshot has made a new one"
+        )
     finally:  # shown when it fails
         print(f"HAMGR_SEED={seed}, {len(walk.made.databases)} instances", *walk.told, walk.made.record, sep="\n")

@@ -516,3 +516,16 @@ def test_a_server_that_lost_its_disk_while_it_shut_down_starts_again(databases: 
         made.promote(0)
     made.settle()
     wait_until(lambda: acknowledged <= old.ids() == new.ids())
+
+
+def test_a_copy_ignores_a_position_that_a_dump_has_set_on_its_donor(databases: Databases) -> None:
+    made = started(databases, 2)
+    master, replica = made.databases
+    master.sql("INSERT INTO app.t VALUES (1, 1)", "SET GLOBAL gtid_slave_pos = '0-7-1500,5-7-20'")
+    replica.kill()
+    with donor(master) as address:
+        prepare(replica, seed="anna", donors=address)
+    replica.start()
+    made.settle()
+    master.sql("INSERT INTO app.t VALUES (2, 1)")
+    wait_until(lambda: replica.ids() == {1, 2})

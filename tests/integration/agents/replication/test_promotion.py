@@ -126,7 +126,7 @@ def test_rows_that_only_a_replicas_binary_log_has_do_not_count_as_applied(
     else:
         master.kill()
         made.gone = {0}
-        with pytest.raises(Refused, match="out-of-order"):
+        with pytest.raises(steps.NotYet, match="behind its binary log, so the master's disk is awaited"):
             made.promote(1)
 
 
