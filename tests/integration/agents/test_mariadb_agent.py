@@ -258,7 +258,7 @@ def test_the_stop_of_a_silent_server_that_sigkill_does_not_end_fails_long_before
 ) -> None:
     """Not even a login comes back from it, so nobody has found its disk to hang."""
     monkeypatch.setattr("hamgr_agents.mariadb._IN_VAIN_S", 1)
-    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 0.5)
+    monkeypatch.setattr("hamgr_agents.pods.stop._KILLED_S", 0.5)
     agent, _, _ = monitored(context, params)
     world.script.stubborn.add("db-n1")
     server.freeze()
@@ -460,8 +460,10 @@ def test_so_it_is_by_a_stop_that_comes_before_the_monitor_knows(
     world: ScriptedCluster, context: Context, server_on_disk: Server, disk: DiskStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A move just then waited for the stop's timeout."""
-    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 1000)  # or it would be given up as any pod that does not end
-    monkeypatch.setattr("hamgr_agents.pod._HUNG_S", 0.2)
+    monkeypatch.setattr(
+        "hamgr_agents.pods.stop._KILLED_S", 1000
+    )  # or it would be given up as any pod that does not end
+    monkeypatch.setattr("hamgr_agents.pods.stop._HUNG_S", 0.2)
     params = params_for(server_on_disk, world) | {"write_timeout": "1s"}
     agent, ctx, _ = monitored(context, params)
     world.script.stubborn.add("db-n1")

@@ -1155,7 +1155,7 @@ def test_a_kubelet_that_is_late_after_an_outage_of_the_api_server_fails_no_stop(
     world.script.stubborn.add("db-n1")
     monkeypatch.setattr(Cache, "back_for_s", lambda *_: back_for_s)
     monkeypatch.setattr(agent, "grace_s", lambda *_: 1)
-    monkeypatch.setattr("hamgr_agents.pod._KILLED_S", 0.1)
+    monkeypatch.setattr("hamgr_agents.pods.stop._KILLED_S", 0.1)
     said: list[str] = []
     if back_for_s > 60:
         result = agent.perform("stop", replace(context("db", "n1", template=PLAIN), held_up=said.append))
@@ -1224,7 +1224,7 @@ def test_a_parked_pod_that_its_kubelet_has_evicted_makes_way_for_another(
     unknown = {"name": "main", "state": {"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}}}
     evicted["status"] = {"phase": "Failed", "reason": "Evicted", "containerStatuses": [unknown]}
     monkeypatch.setattr(
-        "hamgr_agents.pod.find", lambda *_: evicted | {"metadata": pod(world.kube, "db-n2")["metadata"]}
+        "hamgr_agents.pods.park.find", lambda *_: evicted | {"metadata": pod(world.kube, "db-n2")["metadata"]}
     )
     agent.perform("park", context("db", "n2", template=WITH_DISK))
     wait_until(lambda: gone(world.kube, "db-n2"))
@@ -1335,7 +1335,7 @@ def test_a_standby_makes_room_for_a_start_if_that_helps_and_it_is_not_needed_its
 def test_a_start_does_not_wait_for_ever_for_a_standby_to_go(
     world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("hamgr_agents.pod._ROOM_WITHIN_S", 0.5)
+    monkeypatch.setattr("hamgr_agents.pods.start._ROOM_WITHIN_S", 0.5)
     world.add_volume("data")
     assert agent.perform("start", context("other", "n1", template=WITH_DISK)).rc is Ocf.OK
     assert agent.perform("park", context("other", "n2", template=WITH_DISK)).rc is Ocf.OK

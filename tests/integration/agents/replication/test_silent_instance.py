@@ -10,7 +10,6 @@ import pytest
 from fixtures.replicated_set import MemoryRecord
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
-from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.replication.record import Handover, SetRecord
@@ -90,7 +89,7 @@ def test_a_replica_that_cannot_be_promoted_leaves_the_role_to_the_master_once_th
 
     master = started(world, context, master=0)
     master.record.update(lambda _: SetRecord(master=0, handover=Handover(0, "", time.time() + in_s)).to_json())
-    monkeypatch.setattr(mariadb_replicated, "promote", is_busy)
+    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", is_busy)
     replica = replace(master, instance="db:1", node="n2", meta={**master.meta, "CRM_meta_clone": "1"})
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "_group", lambda _: None)

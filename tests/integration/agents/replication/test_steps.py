@@ -222,11 +222,11 @@ def test_events_run_where_the_master_is(databases: Databases, monkeypatch: pytes
     assert reloaded(1, events=False) == "ON"
     made.account, made.gone = ("root", "secret"), {0}
     monitor = ActionContext("db", "n1", instance="db:1", interval_ms=1000)
-    agent._tended(monitor, ActionResult(Ocf.OK))
+    agent._tend_server(monitor, ActionResult(Ocf.OK))
     assert replica.sql("SELECT @@event_scheduler") == [("OFF",)]
 
     # So it is left by a leader that dies in a reload, or after the first statement of a demotion.
     made.terms, of_the_next = replace(made.terms, events=True), ReplicatedMariaDbAgent()
     monkeypatch.setattr(of_the_next, "_group", lambda ctx: made.group(ctx.number))
-    of_the_next._tended(monitor, ActionResult(Ocf.OK))
+    of_the_next._tend_server(monitor, ActionResult(Ocf.OK))
     assert replica.sql("SELECT @@event_scheduler") == [("ON",)]

@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 from fixtures.replicated_set import MemoryRecord
-from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.instance_pod import EMPTY, NOBODY, PREPARE
 from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.set_agent.parameters import replica_user_of
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
@@ -130,10 +130,10 @@ def test_a_set_begins_anew_once_all_disks_on_record_are_gone() -> None:
     for handles, begins in ((("b", "c"), False), (("c", "d"), True)):
         shared, disks = MemoryRecord(dict(value)), Disks(*handles)
         ctx = replace(context(Record()), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
-        assert agent._why_not_begin(ctx) is None  # it was the master, and so it had the newest data
+        assert agent._check_start_order(ctx) is None  # it was the master, and so it had the newest data
         assert bool(shared.read().get("anew")) is begins
         assert (prepared(ctx)[2] == "") is begins  # an empty disk may become an empty database now
-        another = agent._why_not_begin(replace(ctx, instance="db:2"))
+        another = agent._check_start_order(replace(ctx, instance="db:2"))
         assert (another is not None and "db:1 is promoted first" in another.reason) is begins
 
 
@@ -142,8 +142,8 @@ def test_a_smaller_set_of_the_same_name_does_not_wait_for_a_master_that_it_has_n
     shared, disks = MemoryRecord({"master": 2, "term": 3} | left), Disks("c", "d")
     ctx = replace(context(Record(), Peer("db:0", 0)), record=shared, kube=disks, cache=disks)  # type: ignore[arg-type]
     agent = ReplicatedMariaDbAgent()
-    assert agent._why_not_begin(replace(ctx, instance="db:0")) is None
-    assert agent._why_not_begin(ctx) is not None
+    assert agent._check_start_order(replace(ctx, instance="db:0")) is None
+    assert agent._check_start_order(ctx) is not None
 
 
 class Disk:
@@ -171,11 +171,11 @@ def test_a_set_that_was_renamed_goes_on_from_what_is_on_record_of_it() -> None:
     labels = {"hamgr.io/cluster": "hamgr", "hamgr.io/resource": "old"}
     pod = {"metadata": {"name": "old-2-n1", "labels": labels}, "status": {"phase": "Running"}}
     ctx = replace(context(Record()), record=shared, kube=Disk(), cache=Disk(pod))  # type: ignore[arg-type]
-    waits = agent._why_not_begin(ctx)
+    waits = agent._check_start_order(ctx)
     assert waits is not None
     assert (waits.waiting, waits.reason) == (True, "its data are those of old, of which something still runs")
     assert shared.read() == {}
-    assert agent._why_not_begin(replace(ctx, cache=Disk())) is None  # type: ignore[arg-type]
+    assert agent._check_start_order(replace(ctx, cache=Disk())) is None  # type: ignore[arg-type]
     assert (shared.read(), list(shared.others())) == (before, ["web"])
 
 
@@ -184,7 +184,7 @@ def test_so_does_one_that_got_the_name_of_a_set_whose_disks_are_gone() -> None:
     gone = {"master": 0, "term": 9, "disks": {"0": "kubernetes.io/csi/csi.test^a"}}
     shared = MemoryRecord(gone, beside={"new": live})
     ctx = replace(context(Record()), record=shared, kube=Disks("b"), cache=Disk())  # type: ignore[arg-type]
-    assert ReplicatedMariaDbAgent()._why_not_begin(ctx) is None
+    assert ReplicatedMariaDbAgent()._check_start_order(ctx) is None
     assert shared.read() == live
 
 
@@ -192,7 +192,7 @@ def test_a_set_with_new_disks_begins_by_itself() -> None:
     others = {"web": {"master": 1, "disks": {"1": "kubernetes.io/csi/csi.test^c"}}}
     shared, disk = MemoryRecord(beside=others), Disk()
     ctx = replace(context(Record()), record=shared, kube=disk, cache=disk)  # type: ignore[arg-type]
-    waits = ReplicatedMariaDbAgent()._why_not_begin(ctx)
+    waits = ReplicatedMariaDbAgent()._check_start_order(ctx)
     assert waits is not None
     assert "db:0 is promoted first" in waits.reason
     assert shared.read() == {}
@@ -206,7 +206,7 @@ def test_an_api_server_that_is_away_vouches_for_no_disk(monkeypatch: pytest.Monk
 
     agent, pod = ReplicatedMariaDbAgent(), {"spec": TEMPLATE["spec"]}
     monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
-    monkeypatch.setattr(mariadb_replicated, "volume_behind", away)
+    monkeypatch.setattr("hamgr_agents.set_agent.access.volume_behind", away)
     with pytest.raises(Unavailable):
         agent._disk(context(Record()), 1)
 
@@ -335,7 +335,7 @@ def test_each_set_has_an_account_of_its_own_for_its_replicas() -> None:
     ctx = context(Record(master=0), MASTER)
     elsewhere = replace(ctx, params={**ctx.params, "namespace": "staging"})
     sets = (ctx, elsewhere, replace(ctx, resource="other"), replace(ctx, cluster="other"))
-    assert len({mariadb_replicated._replica_user(each) for each in (*sets, replace(ctx, instance="db:0"))}) == len(sets)
+    assert len({replica_user_of(each) for each in (*sets, replace(ctx, instance="db:0"))}) == len(sets)
 
 
 @pytest.mark.parametrize(

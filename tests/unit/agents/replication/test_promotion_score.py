@@ -9,7 +9,6 @@ from unittest.mock import MagicMock, Mock
 
 import pymysql
 import pytest
-from hamgr_agents import mariadb_replicated
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.replication.group import NoPod
 from hamgr_agents.replication.gtid import writers
@@ -17,6 +16,7 @@ from hamgr_agents.replication.instance_pod import PREPARE
 from hamgr_agents.replication.promotion import Refused, _last_of
 from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.tending import State
+from hamgr_agents.set_agent.start import _choose_donors
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
@@ -54,7 +54,7 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
         raise Refused("db:1 has not caught up with db:0 in the time that there was: db:0 goes on", 0)
 
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(mariadb_replicated, "promote", refuse)
+    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", refuse)
     monkeypatch.setattr(agent, "_group", lambda _: None)
     cache: Any = SimpleNamespace(list=lambda _kind, labels: pods if labels["hamgr.io/instance"] == "0" else [])
     kube: Any = SimpleNamespace()
@@ -121,7 +121,7 @@ def test_it_still_gives_a_copy_to_a_master_that_has_lost_its_disk() -> None:
     peers = tuple(
         Peer(f"db:{n}", n, "n2", UNPROMOTED, pod_ip="10.0.0.1", attributes={f"master-db:{n}": str(n)}) for n in (1, 2)
     )
-    donors = mariadb_replicated._donors(ActionContext("db", "n1", instance="db:0", peers=peers), RECORD)
+    donors = _choose_donors(ActionContext("db", "n1", instance="db:0", peers=peers), RECORD)
     assert [peer.score for peer in donors] == [2]
 
 
@@ -148,7 +148,7 @@ def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
         accepted.append(accepted_by)
         raise Refused("not this one", 1, has_more=has_more)
 
-    monkeypatch.setattr(mariadb_replicated, "promote", refuse)
+    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", refuse)
     monkeypatch.setattr(agent, "_group", lambda _: None)
     for instance in ("db:1", "db:2", "db:0", "db:1"):
         agent.promote(ActionContext("db", "n2", instance=instance, meta=accepted_of("db:2")))
@@ -158,7 +158,9 @@ def test_an_accepted_loss_passes_only_to_an_instance_that_has_more(
 def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: pytest.MonkeyPatch) -> None:
     """That one has another disk, say, and is refused each time."""
     agent, meta = ReplicatedMariaDbAgent(), accepted_of("db:2")
-    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True)))
+    monkeypatch.setattr(
+        "hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
+    )
     monkeypatch.setattr(agent, "_group", lambda _: None)
     agent.promote(ActionContext("db", "n3", instance="db:2", meta=meta))
     assert [score(agent, ActionContext("db", "n1", instance=f"db:{n}", meta=meta)) for n in (0, 1)] == [1000, 2000]
@@ -168,7 +170,9 @@ def test_the_heir_of_an_order_is_asked_before_the_master_on_record(monkeypatch: 
 
 def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True)))
+    monkeypatch.setattr(
+        "hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("it lacks some", 1, has_more=True))
+    )
     monkeypatch.setattr(agent, "_group", lambda _: None)
     monkeypatch.setattr(agent, "_is_up", lambda *_: True)
     named = ActionContext("db", "n3", instance="db:2", peers=(MASTER,), meta=accepted_of("db:2"))
@@ -180,7 +184,7 @@ def test_a_later_order_does_not_pass_to_the_heir_of_an_earlier_one(monkeypatch: 
 def test_an_instance_on_the_node_that_an_order_names_gives_way(monkeypatch: pytest.MonkeyPatch) -> None:
     """It was asked again and again until the order's time was up."""
     agent = ReplicatedMariaDbAgent()
-    monkeypatch.setattr(mariadb_replicated, "promote", Mock(side_effect=Refused("a disk is awaited")))
+    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", Mock(side_effect=Refused("a disk is awaited")))
     monkeypatch.setattr(agent, "_group", lambda _: None)
     monkeypatch.setattr(agent, "_is_up", lambda *_: True)
     ctx = ActionContext("db", "n2", instance="db:1", meta=accepted_of("db:2"), clock=lambda: 1000.0)
@@ -198,16 +202,20 @@ def test_a_secret_that_is_made_anew_fails_nobodys_monitor(instance: str, node: s
     params = {"namespace": "default", "replica_secret": "replica", "replica_secret_key": "password", "max_lag": "10s"}
     known: Any = {"cache": SimpleNamespace(), "kube": SimpleNamespace(get=get, admit=None), "params": params}
     ctx = ActionContext("db", node, instance=instance, interval_ms=1000, peers=(MASTER, REPLICA), **known)
-    result = ReplicatedMariaDbAgent()._tended(ctx, ActionResult(Ocf.OK))
+    result = ReplicatedMariaDbAgent()._tend_server(ctx, ActionResult(Ocf.OK))
     assert (result.rc, result.reason) == (rc, 'secrets "replica" not found')
 
 
 def test_a_replica_that_lets_hamgr_not_look_serves_reads_for_max_lag_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr(agent, "_group", Mock())
-    monkeypatch.setattr(mariadb_replicated, "Session", Mock(side_effect=pymysql.OperationalError(1045, "denied")))
+    monkeypatch.setattr(
+        "hamgr_agents.set_agent.monitor.Session", Mock(side_effect=pymysql.OperationalError(1045, "denied"))
+    )
     ctx = ActionContext("db", "n2", {"max_lag": "10s"}, instance="db:1", interval_ms=1000, peers=(MASTER, REPLICA))
-    said = [agent._tended(replace(ctx, clock=lambda now=now: now), ActionResult(Ocf.OK)) for now in (0.0, 10.0, 11.0)]
+    said = [
+        agent._tend_server(replace(ctx, clock=lambda now=now: now), ActionResult(Ocf.OK)) for now in (0.0, 10.0, 11.0)
+    ]
     assert ["reads-db:1" in each.attributes for each in said] == [False, False, True]
 
 
@@ -253,14 +261,18 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
 ) -> None:
     agent = ReplicatedMariaDbAgent()
     for name in ("Session", "end_late_session", "look", "drift"):
-        monkeypatch.setattr(mariadb_replicated, name, MagicMock())
-    monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: State("kept out", apart=writers("0-2-7")))
-    monkeypatch.setattr(mariadb_replicated, "ledger_entry", Mock(side_effect=[None, TimeoutError(), entry]))
+        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
+    monkeypatch.setattr(
+        "hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("kept out", apart=writers("0-2-7"))
+    )
+    monkeypatch.setattr(
+        "hamgr_agents.set_agent.divergence.ledger_entry", Mock(side_effect=[None, TimeoutError(), entry])
+    )
     monkeypatch.setattr(agent, "_group", Mock())
     monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
-        assert agent._tended(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
+        assert agent._tend_server(ctx, ActionResult(Ocf.OK)).attributes.keys() & {"seed-db:1", "saved-db:1"} == wanted
 
 
 def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -275,13 +287,13 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
 
     def monitor(second: int) -> tuple[str | None, bool]:
         state = State("kept out", apart=writers(f"0-2-{7 + second}"), masters=writers("0-1-6"))
-        monkeypatch.setattr(mariadb_replicated, "tend_replica", lambda *_: state)
-        said = agent._tended(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
+        monkeypatch.setattr("hamgr_agents.set_agent.monitor.tend_replica", lambda *_: state)
+        said = agent._tend_server(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
         return said.get("saved-db:1"), "seed-db:1" in said
 
     for name in ("Session", "end_late_session", "look", "drift"):
-        monkeypatch.setattr(mariadb_replicated, name, MagicMock())
-    monkeypatch.setattr(mariadb_replicated, "ledger_entry", ledger_entry)
+        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
     monkeypatch.setattr(agent, "_group", Mock())
     monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
@@ -302,9 +314,9 @@ def test_a_witness_that_hears_nothing_gets_ready_for_a_failover_if_a_monitor_wou
     monkeypatch: pytest.MonkeyPatch, receives: bool, meta: dict[str, str], stops: bool
 ) -> None:
     agent, stop = ReplicatedMariaDbAgent(), Mock()
-    monkeypatch.setattr(mariadb_replicated, "Session", MagicMock())
-    monkeypatch.setattr(mariadb_replicated, "still_receives", lambda *_: receives)
-    monkeypatch.setattr(mariadb_replicated, "stop_reconnecting", stop)
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.Session", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.still_receives", lambda *_: receives)
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.stop_reconnecting", stop)
     monkeypatch.setattr(agent, "_locate", Mock())
     result = agent.witness(ActionContext("db", "n2", instance="db:1", meta=meta, kube=Mock(), cache=Mock()))
     assert (result.rc is Ocf.OK, stop.called) == (receives, stops)

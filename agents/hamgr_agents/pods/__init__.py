@@ -1,0 +1,1 @@
+"""The parts of the `pod` agent, one module for each job."""

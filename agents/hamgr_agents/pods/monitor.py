@@ -1,0 +1,103 @@
+"""Check whether a pod runs and serves."""
+
+from __future__ import annotations
+
+import socket
+from dataclasses import replace
+
+from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ocf import RUNS, Ocf
+from hamgr.executor.sets import AILING, UNPROBED
+from hamgr.kube.errors import Unavailable
+from hamgr.kube.objects import ANNOTATION_PARKED, POD, Obj, annotations_of, is_terminating, name_of, pod_name
+from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod
+from hamgr_agents.departure import why_it_may_write
+from hamgr_agents.monitoring import Answer
+from hamgr_agents.next_start import NextStart
+from hamgr_agents.observation import look_up
+from hamgr_agents.pod_template import TemplateError
+from hamgr_agents.pods.base import UNCONFIRMED, PodBase, is_outdated_parked_pod
+
+_CONNECT_S = 1.0
+
+
+class PodMonitor(PodBase):
+    """The actions `monitor` and `serves`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._next_start = NextStart()
+
+    def monitor(self, ctx: ActionContext) -> ActionResult:
+        """OK: ready, or in trouble for less than ``restart_grace``. NOT_RUNNING: absent or ending. More: `Patience`.
+
+        A probe's NOT_RUNNING lets the resource start elsewhere without a stop here: not while something may be left.
+        A recurring monitor's says that the pod was taken away: one that has ended by itself has failed.
+        """
+        if not ctx.interval_ms:
+            self._patience.forget_crash(ctx)
+        try:
+            pod = self._our_pod(ctx)
+        except Unavailable:  # what was seen before an outage says nothing after it
+            self._patience.forget(ctx)
+            raise
+        if pod is not None and is_unbound(pod):
+            pod = None
+        judged = judge_pod(pod)
+        is_deleted = pod is None or is_terminating(pod)
+        if not ctx.interval_ms and is_deleted and (held := why_it_may_write(ctx, pod, is_master=self.is_master(ctx))):
+            state = f"was {UNCONFIRMED}" if pod is None else "is still being stopped"
+            return ActionResult(Ocf.ERR_GENERIC, f"pod {pod_name(ctx.name, ctx.node)} {state}: {held}")
+        if pod is None or judged.state in (PodState.TERMINATING, PodState.ENDED, PodState.PARKED):
+            self._patience.forget(ctx)
+            crashed = pod is not None and ctx.interval_ms and has_ended_by_itself(pod)
+            return ActionResult(Ocf.ERR_GENERIC if crashed else Ocf.NOT_RUNNING, judged.why)
+        if not ctx.interval_ms and self._has_come_alive_outdated(ctx, pod):
+            why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        is_up = judged.state in (PodState.READY, PodState.CUT_OFF)
+        answer = self.ask(ctx, pod) if is_up else Answer()
+        attributes = dict(answer.attributes)
+        if ctx.interval_ms and answer.unprobed is not None:
+            attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
+        result = self._patience.judge(ctx, pod, judged, answer)
+        if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
+            attributes |= self._next_start.attributes(ctx, pod, self.wanted)
+        if result.rc not in RUNS or (is_up and not answer.trouble):
+            attributes[f"{AILING}{ctx.name}"] = None
+        return replace(result, attributes={**attributes, **result.attributes})
+
+    def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Found by a probe it would count as an instance of the present definition."""
+        if ANNOTATION_PARKED not in annotations_of(pod):
+            return False
+        try:
+            return is_outdated_parked_pod(pod, self.wanted(ctx))
+        except TemplateError:
+            return False
+
+    def serves(self, ctx: ActionContext) -> ActionResult:
+        """Whether a client is served here at this moment: unlike a monitor it forgives nothing, and changes nothing.
+
+        The application is asked as in a monitor, which for a database means that a row is written; one that nobody
+        knows how to ask has to accept a connection at its port.
+        """
+        pod = look_up(ctx, POD, pod_name(ctx.name, ctx.node), ctx.text("namespace"))
+        judged = judge_pod(pod)
+        if pod is None or judged.state is not PodState.READY or not is_ours(pod, ctx.cluster, ctx.name):
+            return ActionResult(Ocf.NOT_RUNNING, judged.why)
+        answer = self.ask(ctx, pod)
+        trouble = answer.broken or answer.trouble or ("" if answer.heard else _no_connection(ctx, pod))
+        return ActionResult(Ocf.ERR_GENERIC if trouble else Ocf.OK, trouble)
+
+
+def _no_connection(ctx: ActionContext, pod: Obj) -> str:
+    """Why nobody accepts a connection at the port that the parameters name; empty: somebody does, or none is named."""
+    port = ctx.integer("port")
+    if port is None:
+        return ""
+    try:
+        with socket.create_connection((address_of(pod), port), timeout=_CONNECT_S):
+            return ""
+    except OSError as error:
+        return f"port {port} of pod {name_of(pod)}: {error}"

@@ -1,0 +1,1 @@
+"""The parts of the `mariadb-replicated` agent, one module for each job."""

@@ -1,0 +1,165 @@
+"""Locate the servers of a set and read their passwords."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from hamgr.executor.agent import ActionContext
+from hamgr.executor.sets import (
+    STOPPED,
+)
+from hamgr.kube.errors import KubeError, NotFound, Unavailable
+from hamgr.kube.objects import (
+    LABEL_CLUSTER,
+    LABEL_INSTANCE,
+    LABEL_RESOURCE,
+    POD,
+    Obj,
+    is_terminating,
+)
+from hamgr.kube.pods import address_of, has_ended
+from hamgr.kube.volumes import UnusableVolume
+from hamgr_agents.mariadb import MariaDbAgent
+from hamgr_agents.observation import access, is_blind, volume_behind
+from hamgr_agents.replication.group import Away, Group, NoPod, Terms
+from hamgr_agents.replication.instance_pod import (
+    CERTIFICATES,
+    SEEDED,
+    certificates_of,
+    data_claim,
+    reports_as,
+)
+from hamgr_agents.replication.tending import Since
+from hamgr_agents.set_agent.init_container import (
+    preparation_variable,
+)
+from hamgr_agents.set_agent.parameters import replica_user_of
+from hamgr_agents.sql import (
+    Login,
+    authorities,
+    is_not_allowed,
+    is_refused_login,
+    said,
+)
+
+_SECRET_S = 10.0  # how long a password is believed to be as it was read
+_SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
+
+
+@dataclass(frozen=True, slots=True)
+class Cached:
+    value: str
+    until: float
+
+
+class SetAccess(MariaDbAgent):
+    """Builds the `Group` on which the replication code works."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._since = Since()
+        self._guard = threading.Lock()
+        self._passwords: dict[tuple[str, str, str], Cached] = {}
+
+    def _is_up(self, ctx: ActionContext, number: int) -> bool:
+        """Whether an instance has a pod that can be asked, on a node that is not lost."""
+        return not any(peer.lost for peer in ctx.peers if peer.number == number) and any(self._running(ctx, number))
+
+    def _why_locked_out(self, ctx: ActionContext, met: Exception) -> str:
+        """After an error: why hamgr cannot log in at the instance, act there or read the set's record, which no
+        restart would change; empty: it can."""
+        if is_refused_login(met):
+            return f"hamgr cannot log in: {said(met)}"
+        if is_not_allowed(met):
+            return f"hamgr's account lacks a privilege: {said(met)}"
+        try:
+            self._group(ctx).record()
+            for pod in self._running(ctx, ctx.number or 0):
+                self.login(ctx, pod)
+        except Unavailable:  # the action is tried again
+            raise
+        except (KubeError, KeyError, ValueError) as error:
+            return said(error)
+        return ""
+
+    def _group(self, ctx: ActionContext) -> Group:
+        """Raises KubeError, KeyError and ValueError for a password that cannot be read."""
+        names = {peer.number: peer.instance for peer in ctx.peers} | {ctx.number or 0: ctx.instance}
+        active = {peer.number for peer in ctx.peers if peer.role != STOPPED or peer.unsure} | {ctx.number or 0}
+        secret = self.secret_value(ctx, ctx.text("replica_secret"), ctx.text("replica_secret_key"))
+        terms = Terms(
+            account=replica_user_of(ctx),
+            password=secret,
+            degrade=ctx.text("on_replica_loss") == "degrade",
+            patience_s=ctx.seconds("replica_patience"),
+            lag_s=ctx.seconds("max_lag"),
+            events=ctx.flag("events"),
+            ca=f"{CERTIFICATES}/ca.crt" if any(map(certificates_of, self._running(ctx, ctx.number or 0))) else "",
+        )
+        return Group(
+            me=ctx.number or 0,
+            names=names,
+            gone=frozenset(names.keys() - active),
+            lost=frozenset(peer.number for peer in ctx.peers if peer.lost),
+            locate=lambda number: self._locate(ctx, number, names.get(number, f"instance {number}")),
+            shared=ctx.record,
+            admit=access(ctx).kube.admit,
+            terms=terms,
+            disk=lambda number: self._disk(ctx, number),
+            seed=lambda number: next((preparation_variable(pod, SEEDED) for pod in self._running(ctx, number)), ""),
+            resource=ctx.resource,
+            node=ctx.node,
+        )
+
+    def _locate(self, ctx: ActionContext, number: int, name: str) -> Login:
+        """Raises Away."""
+        for pod in self._running(ctx, number):
+            try:
+                return self.login(ctx, pod)
+            except (KubeError, KeyError, ValueError) as error:
+                raise Away(f"{name} cannot be asked: {said(error)}") from error
+        raise NoPod(f"{name} is being stopped or started, or its pod is gone")
+
+    def _disk(self, ctx: ActionContext, number: int) -> str:
+        """Which disk an instance has, whatever claim or PersistentVolume stands for it; empty: it runs nowhere, or that
+        is not seen yet. Raises KubeError."""
+        for pod in self._running(ctx, number):
+            claim = data_claim(pod["spec"], ctx.text("container"))
+            try:
+                return volume_behind(ctx, ctx.text("namespace"), claim).unique_name
+            except (NotFound, UnusableVolume):
+                return ""
+        return ""
+
+    def _running(self, ctx: ActionContext, number: int) -> Iterator[Obj]:
+        """An instance's pods that can be asked."""
+        labels = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: ctx.resource, LABEL_INSTANCE: str(number)}
+        for pod in access(ctx).cache.list(POD, labels=labels):
+            if address_of(pod) and not has_ended(pod) and not is_terminating(pod):
+                yield pod
+
+    def login(self, ctx: ActionContext, pod: Obj) -> Login:
+        """By the certificates that the pod has, which may be older than the parameter. Raises as `secret_value`."""
+        secret = certificates_of(pod)
+        ca = authorities(self.secret_value(ctx, secret, "ca.crt")) if secret else ""
+        return replace(super().login(ctx, pod), ca=ca, reports_as=reports_as(pod) if is_blind(ctx) else None)
+
+    def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
+        """As it was in the last seconds, since a set asks each second; or before the API server went away."""
+        where = (ctx.text("namespace"), secret, key)
+        with self._guard:
+            known = self._passwords.get(where)
+        if known is not None and (known.until > ctx.clock() or is_blind(ctx)):
+            return known.value
+        asking = ctx if known is None else replace(ctx, kube=access(ctx).kube.within(_SECRET_AGAIN_S))
+        try:
+            value = super().secret_value(asking, secret, key)
+        except Unavailable:
+            if known is None:
+                raise
+            value = known.value
+        with self._guard:
+            self._passwords[where] = Cached(value, ctx.clock() + _SECRET_S)
+        return value

@@ -1,0 +1,42 @@
+"""The node attributes by which an instance reports its state and promotion score."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from hamgr.executor.agent import ActionContext
+from hamgr.executor.sets import (
+    READS,
+    STATE,
+    UNTENDED,
+    WRITES,
+    promotion_score,
+)
+
+SCORE_HEIR, SCORE_MASTER, SCORE_FIRST, SCORE_BEHIND, SCORE_NEVER = 2000, 1000, 10, 1, "-INFINITY"
+
+
+def role_of(ctx: ActionContext) -> str:
+    return next((peer.role for peer in ctx.peers if peer.instance == ctx.instance and peer.node == ctx.node), "")
+
+
+def unpromotable(ctx: ActionContext) -> Mapping[str, str | None]:
+    """Of a replica that does not say what it has, as when its disk hangs or is full: its promotion would fail, and any
+    other one wait for its stop."""
+    return promotion_score(ctx.instance, SCORE_NEVER)
+
+
+def state_attribute(ctx: ActionContext, told: str) -> dict[str, str | None]:
+    return {f"{STATE}{ctx.instance}": told or None}
+
+
+def write_attributes(ctx: ActionContext, why: str, untended: str = "") -> dict[str, str | None]:
+    return {f"{WRITES}{ctx.instance}": why or None, f"{UNTENDED}{ctx.instance}": untended or None}
+
+
+def instance_attributes(ctx: ActionContext, score: int | str | None, told: str, reads: str) -> Mapping[str, str | None]:
+    return {
+        **promotion_score(ctx.instance, score),
+        **state_attribute(ctx, told),
+        **({f"{READS}{ctx.instance}": reads} if reads else {}),
+    }

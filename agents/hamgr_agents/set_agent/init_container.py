@@ -1,0 +1,40 @@
+"""Read from a pod what its init container was told to do, and how far it is."""
+
+from __future__ import annotations
+
+from hamgr.kube.objects import (
+    Obj,
+)
+from hamgr_agents.replication.instance_pod import (
+    PREPARE,
+    REPLACED,
+)
+
+
+def preparation_exit_code(pod: Obj) -> int:
+    """With which exit code the container that prepares the data has ended last; 0 also where it has not."""
+    found = (pod.get("status") or {}).get("initContainerStatuses") or []
+    states = (each.get(key) or {} for each in found if each["name"] == PREPARE for key in ("state", "lastState"))
+    return next((state["terminated"].get("exitCode", 0) for state in states if "terminated" in state), 0)
+
+
+def is_preparing(pod: Obj) -> bool:
+    """Whether the container that prepares the data is at work."""
+    return preparation_run(pod) is not None
+
+
+def preparation_run(pod: Obj) -> object:
+    """What tells its present run from others; None: it does not run."""
+    found = (pod.get("status") or {}).get("initContainerStatuses") or []
+    return next(((each.get("state") or {}).get("running") or None for each in found if each["name"] == PREPARE), None)
+
+
+def replaced_by(pod: Obj) -> str:
+    """By which failover its instance had ceased to be the master when a pod was made; empty: it had not."""
+    return preparation_variable(pod, REPLACED)
+
+
+def preparation_variable(pod: Obj, variable: str) -> str:
+    prepares = (each for each in pod["spec"].get("initContainers") or [] if each["name"] == PREPARE)
+    variables = {each["name"]: each.get("value") for container in prepares for each in container.get("env") or []}
+    return variables.get(variable) or ""

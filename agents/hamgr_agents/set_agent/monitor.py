@@ -1,0 +1,280 @@
+"""Monitor an instance and keep it in its role."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+
+from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ocf import RUNS, Ocf
+from hamgr.executor.sets import (
+    AILING,
+    ALONE,
+    PROMOTED,
+    READS,
+    SAVED,
+    SEED,
+    UNPROBED,
+    UNSAFE,
+    UNTENDED,
+    UNWATCHED,
+    promotion_score,
+)
+from hamgr.kube.errors import Barred, KubeError, Unavailable
+from hamgr.kube.pods import Judgment, PodState, node_of
+from hamgr_agents.mariadb import port_of
+from hamgr_agents.monitoring import ailing
+from hamgr_agents.observation import access
+from hamgr_agents.replication import drift
+from hamgr_agents.replication.accounts import keep_replica_account
+from hamgr_agents.replication.group import Away, Group
+from hamgr_agents.replication.instance_pod import (
+    reports_as,
+)
+from hamgr_agents.replication.promotion import (
+    Refused,
+    SetBack,
+    note_events,
+    promote,
+)
+from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
+from hamgr_agents.replication.tending import TURN_S, State, stop_reconnecting, tend_master, tend_replica
+from hamgr_agents.replication.view import Seen, look, still_receives
+from hamgr_agents.set_agent.attributes import (
+    SCORE_MASTER,
+    instance_attributes,
+    role_of,
+    state_attribute,
+    unpromotable,
+    write_attributes,
+)
+from hamgr_agents.set_agent.divergence import DivergenceLedger
+from hamgr_agents.set_agent.roles import InstanceRoles
+from hamgr_agents.set_agent.start import (
+    InstanceStart,
+)
+from hamgr_agents.sql import (
+    Session,
+    end_late_session,
+    is_silence,
+    said,
+    writing,
+)
+
+_STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
+_HOUR_S = 3600.0
+
+
+class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
+    """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._unseen: dict[str, float] = {}  # instance: since when nobody could look at its server
+        self._events: dict[str, bool | None] = {}  # instance: `events` as it was reloaded; None: its server has it
+        self._certificates: dict[str, float] = {}  # instance: when its server has read its own last
+
+    def monitor(self, ctx: ActionContext) -> ActionResult:
+        """OK, or RUNNING_PROMOTED; each turn also has the instance follow, or its replicas be waited for. That takes
+        no API server, and without it writes may wait."""
+        try:
+            if role_of(ctx) != PROMOTED and (copied := self._report_copy(ctx)) is not None:
+                return copied
+            result = super().monitor(ctx)
+        except Unavailable as error:
+            if isinstance(error, Barred) or (answered := self._monitor_without_api(ctx)) is None:
+                raise
+            result = answered
+        if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
+            if role_of(ctx) == PROMOTED:
+                return replace(result, rc=result.rc.promoted)
+            why_down = result.attributes.get(f"{AILING}{ctx.name}")
+            unfit = {**unpromotable(ctx), **self._no_reads(ctx, why_down)} if why_down else {}
+            return replace(result, attributes={**result.attributes, **unfit})
+        tended = self._tend_server(ctx, replace(result, rc=Ocf.OK), probes=not ctx.interval_ms)
+        if tended.rc is not Ocf.RUNNING_PROMOTED or tended.attributes.get(f"{UNTENDED}{ctx.instance}"):
+            # No row is written to a replica, and of a master that nobody tends more than that is said.
+            tended = replace(tended, attributes={**tended.attributes, f"{UNPROBED}{ctx.instance}": None})
+        if result.rc is Ocf.OK or tended.rc is Ocf.FAILED_PROMOTED:
+            return tended
+        rc = result.rc.promoted if tended.rc is Ocf.RUNNING_PROMOTED else result.rc
+        return replace(tended, rc=rc, reason=result.reason)
+
+    def _monitor_without_api(self, ctx: ActionContext) -> ActionResult | None:
+        """A recurring monitor's result by the pod as it was seen last, if its server runs; None: nothing can be said.
+        A failure is not found so: what was done about it would stop halfway."""
+        here = (pod for pod in self._running(ctx, ctx.number or 0) if node_of(pod) == ctx.node)
+        if not ctx.interval_ms or (pod := next(here, None)) is None or reports_as(pod) is None:
+            return None
+        answer = self.ask(ctx, pod)
+        if not answer.heard or answer.trouble or answer.broken:
+            return None
+        result = self._patience.judge(ctx, pod, Judgment(PodState.READY), answer)
+        return replace(result, attributes=ailing(ctx, None)) if result.rc in RUNS else None
+
+    def witness(self, ctx: ActionContext) -> ActionResult:
+        """OK: this replica still receives from the promoted instance, whose node therefore lives."""
+        import pymysql
+
+        master = next((peer.pod_ip for peer in ctx.peers if peer.role == PROMOTED), "")
+        try:
+            login = self._locate(ctx, ctx.number or 0, ctx.instance)
+            with Session(login) as session:
+                receives = still_receives(session, master, port_of(ctx))
+            if not receives and UNWATCHED not in ctx.meta:
+                stop_reconnecting(login, access(ctx).kube.admit)
+        except (pymysql.MySQLError, OSError, Away) as error:
+            return ActionResult(Ocf.ERR_GENERIC, said(error))
+        return ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "nothing comes from the master")
+
+    def notify(self, ctx: ActionContext) -> ActionResult:
+        """After a promotion the others follow the new master at once, not at their next monitor."""
+        about = ctx.meta.get("CRM_meta_notify_type"), ctx.meta.get("CRM_meta_notify_operation")
+        return self._tend_server(ctx, ActionResult(Ocf.OK)) if about == ("post", "promote") else ActionResult(Ocf.OK)
+
+    def reload_agent(self, ctx: ActionContext) -> ActionResult:
+        """Of the reloadable parameters the server has to be told `events`. Should that fail, the monitor does it: a
+        reload that fails would have the master restarted."""
+        import pymysql
+
+        if role_of(ctx) == PROMOTED:
+            with self._guard:
+                self._events[ctx.instance] = ctx.flag("events")
+            try:
+                self._apply_event_setting(ctx, self._group(ctx))
+            except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, KubeError) as error:
+                return ActionResult(Ocf.OK, f"its event scheduler is left to the next monitor: {said(error)}")
+        return super().reload_agent(ctx)
+
+    def _apply_event_setting(self, ctx: ActionContext, group: Group) -> None:
+        """After a reload, and once in a term: the last leader may have died in one, or in a demotion, which switches
+        the scheduler off first. Raises what sessions raise."""
+        with self._guard:
+            if self._events.get(ctx.instance, group.terms.events) != group.terms.events:
+                return  # nothing is left, or this monitor is an old one
+        with writing(group.locate(group.me), group.admit, TURN_S) as session:
+            set_events(session, events=group.terms.events, disabled=group.record().disabled_events)
+        with self._guard:
+            self._events[ctx.instance] = None
+
+    def _tend_server(self, ctx: ActionContext, result: ActionResult, *, probes: bool = False) -> ActionResult:
+        """A turn of care for a server that answers; what hinders it is told, and is no failure of the resource."""
+        import pymysql
+
+        promoted, seen = role_of(ctx) == PROMOTED, None
+        try:
+            group = self._group(ctx)
+            login = group.locate(group.me)
+            with Session(login) as session:
+                end_late_session(session, group.admit)
+                seen = look(session)
+                changed = drift.drifted(session) if ctx.interval_ms else {}
+            self._unseen.pop(ctx.instance, None)
+            result = _restore_settings(ctx, group, changed, result) if ctx.interval_ms else result
+            if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
+                with writing(login, group.admit, TURN_S) as session:
+                    read_certificates(session)
+            writable = not seen.read_only
+            if not ctx.interval_ms and writable:  # a probe only looks
+                return replace(
+                    result, rc=Ocf.RUNNING_PROMOTED, attributes=instance_attributes(ctx, SCORE_MASTER, "", "")
+                )
+            record = group.record()
+            if ctx.interval_ms and promoted and not writable and record.master == group.me:
+                result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason, acted=True)
+                writable = True
+            if writable:
+                is_left = bool(result.attributes.get(f"{UNSAFE}{ctx.instance}"))
+                state = tend_master(group, self._since, may_not_wait=is_left and drift.may_acknowledge_alone(changed))
+                with writing(login, group.admit, TURN_S) as session:
+                    account, password = group.terms.account, group.terms.password
+                    keep_replica_account(session, account, password, tls=group.all_have_tls())
+                    note_events(group, session, seen)
+                self._apply_event_setting(ctx, group)
+                writes = state.writes or (
+                    "for space on its disk, at which it looks once a minute" if seen.without_space else ""
+                )
+                attributes = {
+                    **instance_attributes(ctx, SCORE_MASTER, state.told, "yes"),
+                    **write_attributes(ctx, writes),
+                }
+                attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
+                reason = result.reason or state.told
+                attributes |= {**result.attributes, **_unsafe(ctx, result, state)}
+                # Whoever has to accept a loss wants to know since when.
+                acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
+                return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
+            state = tend_replica(group, self._since)
+        except Unavailable:  # nothing can be said then
+            raise
+        except SetBack as error:  # in its pod: while it has the role, no order and no replica could take that
+            return replace(result, rc=Ocf.FAILED_PROMOTED, reason=str(error))
+        except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
+            if probes and seen is None and self.is_master(ctx):
+                # After a refresh nothing else says so, and its clients would be cut off.
+                promoted, result = True, replace(result, attributes=promotion_score(ctx.instance, SCORE_MASTER))
+            rc = Ocf.RUNNING_PROMOTED if promoted else Ocf.OK
+            waits = (
+                write_attributes(ctx, _why_stuck(seen), untended=said(error)) if promoted else write_attributes(ctx, "")
+            )
+            reads = self._no_reads(ctx, said(error)) if seen is None and not promoted else {}
+            hangs = seen is None and isinstance(error, pymysql.MySQLError | OSError) and is_silence(error)
+            score = unpromotable(ctx) if hangs and ctx.interval_ms and not promoted else {}
+            attributes = {**result.attributes, **state_attribute(ctx, said(error)), **waits, **reads, **score}
+            return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
+        attributes = dict(instance_attributes(ctx, self._score(ctx, record, state), state.told, state.reads))
+        may_replace = (ctx.text("on_divergence") == "reseed" and not state.older) or "order_reseed" in ctx.meta
+        saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
+        if saved is not None and (state.stranded or (state.apart and may_replace)):
+            attributes[f"{SEED}{ctx.instance}"] = state.told
+        if saved:
+            attributes[f"{SAVED}{ctx.instance}"] = saved
+        reason = result.reason if result.acted else state.told
+        return replace(result, reason=reason, attributes={**attributes, **result.attributes})
+
+    def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
+        """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
+        lasts_s = ctx.clock() - self._unseen.setdefault(ctx.instance, ctx.clock())
+        told = f"nobody can see how far behind it is: {why}"
+        return {f"{READS}{ctx.instance}": told} if lasts_s > ctx.seconds("max_lag") else {}
+
+    def _is_time_for_certificates(self, ctx: ActionContext) -> bool:
+        """Whether the server is to read its certificates again: long before they expire others are in their Secret."""
+        now = ctx.clock()
+        with self._guard:
+            if not ctx.text("tls_secret") or now - self._certificates.get(ctx.instance, -_HOUR_S) < _HOUR_S:
+                return False
+            self._certificates[ctx.instance] = now
+        return True
+
+
+def _why_stuck(master: Seen | None) -> str:
+    """Why writes to a master wait, as far as a look at it has told."""
+    if master is not None and master.read_only:
+        return "it is read-only"
+    return "no replica acknowledges" if master is not None and master.waits_s > _STUCK_S else ""
+
+
+def _restore_settings(
+    ctx: ActionContext, group: Group, changed: Mapping[str, str], result: ActionResult
+) -> ActionResult:
+    """A turn's result once the settings are again what they were at the start; where that fails the rest goes on."""
+    import pymysql
+
+    result = replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": None})
+    if not changed:
+        return result
+    try:
+        drift.set_back(group, changed)
+    except (pymysql.MySQLError, OSError) as error:
+        why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
+        return replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": why})
+    return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
+
+
+def _unsafe(ctx: ActionContext, result: ActionResult, state: State) -> dict[str, str | None]:
+    """How a master may lose acknowledged writes: by settings that could not be restored, and by who acknowledges."""
+    name = f"{UNSAFE}{ctx.instance}"
+    found = (result.attributes.get(name), state.foreign)
+    return {name: "; ".join(filter(None, found)) or None}

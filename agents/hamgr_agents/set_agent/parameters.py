@@ -1,0 +1,74 @@
+"""The parameters of a replicated set."""
+
+from __future__ import annotations
+
+from hamgr.executor.agent import ActionContext
+from hamgr.executor.metadata import Parameter
+from hamgr_agents.replication.settings import replica_account
+
+SET_PARAMETERS = (
+    Parameter(
+        "replica_user",
+        "Account by which replicas log in at the master. No two sets may have the same one with the same password. "
+        "Default: hamgr_replica_ and eight digits of a hash of cluster, namespace and resource.",
+    ),
+    Parameter("replica_secret", "Secret with its password", required=True),
+    Parameter("replica_secret_key", "Key of that password in the Secret", default="password"),
+    Parameter(
+        "on_replica_loss",
+        "What the master does when no replica acknowledges any more. degrade: it goes on alone; block: writes wait.",
+        type="select",
+        default="degrade",
+        choices=("degrade", "block"),
+        reloadable=True,
+    ),
+    Parameter(
+        "replica_patience",
+        "For how long the last replica may be silent before the master goes on alone",
+        type="duration",
+        default="1500ms",
+        reloadable=True,
+    ),
+    Parameter(
+        "max_lag",
+        "A replica further behind serves no reads and is not promoted by choice",
+        type="duration",
+        default="10s",
+        reloadable=True,
+    ),
+    Parameter(
+        "switchover_timeout",
+        "How long writes may wait in a switchover, before it is undone",
+        type="duration",
+        default="10s",
+        reloadable=True,
+    ),
+    Parameter(
+        "events", "Run scheduled events on the promoted instance", type="boolean", default="true", reloadable=True
+    ),
+    Parameter("log_bin", "Base name of the binary log. Of existing data: the one that they have.", default="mysql-bin"),
+    Parameter("replica_threads", "Threads that apply transactions on a replica", type="integer", default="4"),
+    Parameter("copy_port", "Port at which an instance gives others a copy of its data", type="integer", default="4444"),
+    Parameter(
+        "on_divergence",
+        "A replica with transactions that the master never had. keep-out: it waits for `hamgr reseed`; reseed: it gets "
+        "a copy of the others' data by itself. What it had alone is kept on its disk.",
+        type="select",
+        default="keep-out",
+        choices=("keep-out", "reseed"),
+        reloadable=True,
+    ),
+    Parameter(
+        "tls_secret",
+        "Secret with ca.crt, tls.crt and tls.key: replicas, copies of the data and hamgr come by TLS. Default: no TLS.",
+    ),
+    Parameter("container", "Name of the server's container in the template. Default: the first."),
+)
+
+
+def replica_user_of(ctx: ActionContext) -> str:
+    return ctx.text("replica_user") or replica_account(ctx.cluster, ctx.text("namespace"), ctx.resource)
+
+
+def copy_port_of(ctx: ActionContext) -> int:
+    return ctx.integer("copy_port") or 4444

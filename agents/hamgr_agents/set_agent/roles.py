@@ -1,0 +1,215 @@
+"""Score, promote and demote an instance."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass, replace
+from math import inf
+
+from hamgr.cib.instances import RELUCTANT, number_of
+from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import (
+    FIT,
+    PROMOTED,
+    READS,
+    promotion_score,
+)
+from hamgr.kube.errors import Forbidden, NotFound
+from hamgr_agents.observation import waiting
+from hamgr_agents.replication.group import Away, NoPod
+from hamgr_agents.replication.promotion import (
+    Refused,
+    StillApplying,
+    check_successor,
+    demote,
+    promote,
+)
+from hamgr_agents.replication.record import SetRecord, from_json
+from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.tending import State
+from hamgr_agents.set_agent.access import SetAccess
+from hamgr_agents.set_agent.attributes import (
+    SCORE_BEHIND,
+    SCORE_FIRST,
+    SCORE_HEIR,
+    SCORE_MASTER,
+    SCORE_NEVER,
+    instance_attributes,
+)
+from hamgr_agents.sql import (
+    is_silence,
+    said,
+)
+
+_GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
+_REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
+
+
+@dataclass(frozen=True, slots=True)
+class _Refusal:
+    """That an instance was not promoted, in favor of the instance ``better``. until: on the context's clock.
+    by_order: though an operator had accepted a loss. has_more: as in `recovery.Refuse`. promoted_by: it is over then,
+    too, unless that instance is promoted."""
+
+    better: int
+    until: float
+    by_order: bool = False
+    has_more: bool = False
+    promoted_by: float = inf
+
+
+class InstanceRoles(SetAccess):
+    """The actions `promote` and `demote`, and the refusals that promotion scores depend on."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._gave_way: set[str] = set()  # instances, since one of their set was last seen promoted
+        self._refused: dict[str, _Refusal] = {}
+        self._applying: dict[str, float] = {}
+
+    def _score(self, ctx: ActionContext, record: SetRecord, state: State) -> int | str | None:
+        """How gladly the instance is promoted, as the scheduler reads it. One that refuses says so when it is asked."""
+        by_order = bool(self._accepted_by(ctx))
+        if record.master is None and not by_order:
+            return SCORE_FIRST if ctx.number == 0 else None
+        if self._is_refused(ctx):
+            return SCORE_NEVER
+        if by_order and ctx.meta["order_successor"] != ctx.instance:  # the order's location is not on its node
+            return SCORE_HEIR
+        if record.master == ctx.number:
+            return SCORE_MASTER
+        if state.broken and not by_order:  # the scheduler asks nobody with SCORE_NEVER, whatever was ordered
+            return SCORE_NEVER
+        if not state.fit:
+            return SCORE_BEHIND
+        return RELUCTANT if self._may_lack_writes(ctx, record) else FIT
+
+    def _may_lack_writes(self, ctx: ActionContext, record: SetRecord) -> bool:
+        """Whether nobody is promoted, and the last master has gone on alone or this one has given way to another. That
+        holds while the other one is down: it may be on its way to the only node where the role can be."""
+        with self._guard:
+            if any(peer.role == PROMOTED and not peer.lost for peer in ctx.peers):
+                self._gave_way.discard(ctx.instance)
+                return False
+            gave_way = ctx.instance in self._gave_way
+        is_handed_over = record.handover is not None and time.time() < record.handover.until
+        return gave_way or (bool(record.alone) and not is_handed_over)
+
+    def _accepted_by(self, ctx: ActionContext) -> str:
+        """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes
+        only to one that has all of its transactions, and more."""
+        successor = ctx.meta.get("order_successor", "")
+        with self._guard:
+            refusal = self._refused.get(successor)
+        is_heir = refusal is not None and refusal.by_order and refusal.has_more and refusal.better == ctx.number
+        return ctx.meta.get("order_accept_loss", "") if successor == ctx.instance or is_heir else ""
+
+    def _is_refused(self, ctx: ActionContext) -> bool:
+        """Whether another instance is to be promoted in this one's place: one that has since gone is no better."""
+        with self._guard:
+            refusal = self._refused.get(ctx.instance)
+            if refusal is not None and not ctx.meta.get("order_successor"):  # the next order is judged anew
+                refusal = self._refused[ctx.instance] = replace(refusal, by_order=False)
+        if refusal is None or (self._accepted_by(ctx) and not refusal.by_order):
+            return False
+        is_promoted = any(peer.role == PROMOTED for peer in ctx.peers if peer.number == refusal.better)
+        until = refusal.until if is_promoted else min(refusal.until, refusal.promoted_by)
+        if until > ctx.clock() and self._is_up(ctx, refusal.better):
+            return True
+        with self._guard:
+            self._refused.pop(ctx.instance, None)
+        return False
+
+    def promote(self, ctx: ActionContext) -> ActionResult:
+        """Promoted, or not: then the reason names who is, or what is awaited."""
+        import pymysql
+
+        accepted_by = self._accepted_by(ctx)
+        with self._guard:
+            patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
+        try:
+            done = promote(self._group(ctx), time.monotonic() + ctx.left_s(), accepted_by, patient=patient)
+        except StillApplying as error:  # next time beside the start of the old master's disk
+            with self._guard:
+                self._applying[ctx.instance] = ctx.clock() + _REFUSED_S
+            return waiting(str(error))
+        except Refused as error:
+            return self._not_promoted(ctx, error, accepted_by)
+        except NotYet as error:
+            return self._not_promoted(ctx, Refused(f"{ctx.instance} is not promoted: {error}"), accepted_by)
+        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            if why := self._why_locked_out(ctx, error):
+                return self._not_promoted(ctx, Refused(f"{ctx.instance} is not promoted: {why}"), accepted_by)
+            return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
+        return ActionResult(
+            Ocf.OK, done.reason, instance_attributes(ctx, SCORE_MASTER, "", "yes"), heard=True, has_all=done.has_all
+        )
+
+    def _not_promoted(self, ctx: ActionContext, refused: Refused, accepted_by: str) -> ActionResult:
+        """It is asked again, unless another instance is to be promoted in its place."""
+        better, promoted_by = refused.better, inf
+        if better is None and not accepted_by:  # a constraint may keep the role from that one
+            better, promoted_by = self._goes_first(ctx), ctx.clock() + _GIVES_WAY_S
+        if better is None:
+            return waiting(str(refused))
+        until = ctx.clock() + _REFUSED_S
+        with self._guard:
+            self._refused[ctx.instance] = _Refusal(better, until, bool(accepted_by), refused.has_more, promoted_by)
+            if refused.better is not None:
+                self._gave_way.add(ctx.instance)
+        scores = promotion_score(ctx.instance, SCORE_NEVER)
+        return ActionResult(Ocf.ERR_GENERIC, str(refused), attributes=scores, waiting=True)
+
+    def _goes_first(self, ctx: ActionContext) -> int | None:
+        """Who could be promoted if the scheduler did not ask this instance: the one whose loss is accepted, since an
+        order draws the role to all on its node; or a master that runs, and has waited in vain for its successor."""
+        if successor := ctx.meta.get("order_successor"):
+            return number_of(successor)
+        try:
+            record = from_json(ctx.record.read())
+        except ValueError:
+            return None
+        if record.master is None or record.master == ctx.number or record.handover is None:
+            return None
+        return record.master if self._is_up(ctx, record.master) and time.time() >= record.handover.until else None
+
+    def demote(self, ctx: ActionContext) -> ActionResult:
+        """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""
+        result = self._demote(ctx)
+        if result.rc is not Ocf.OK or result.heard:
+            return result
+        # The rest is left to its stop. As the master it could serve reads; now it would pass for a replica that can.
+        return replace(result, attributes={f"{READS}{ctx.instance}": "it is about to be stopped"})
+
+    def _demote(self, ctx: ActionContext) -> ActionResult:
+        import pymysql
+
+        if self._patience.hung(ctx):  # nobody is promoted before it is proved to run no more, as it still takes writes
+            return ActionResult(
+                Ocf.OK, "its disk does not answer, nor would its clients end: it is about to be stopped"
+            )
+        followers = set(ctx.meta.get("CRM_meta_notify_promote_resource", "").split()) - {ctx.instance}
+        ordered_s = float(ctx.meta.get("order_switchover") or 0)
+        handover_s = (ordered_s or ctx.seconds("switchover_timeout")) if followers else None
+        stops = ctx.instance in ctx.meta.get("CRM_meta_notify_stop_resource", "").split()
+        try:
+            group = self._group(ctx)
+            if not stops and "order_accept_loss" not in ctx.meta and group.record().master == group.me:
+                for number in {peer.number for peer in ctx.peers if peer.instance in followers and peer.node}:
+                    check_successor(group, number)
+            demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
+        except Refused as error:
+            if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
+                return ActionResult(Ocf.OK, str(error))
+            return waiting(str(error))
+        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            if stops and (isinstance(error, NoPod) or is_silence(error)):  # or it would fail a second time
+                return ActionResult(Ocf.OK, f"{said(error)}: it is about to be stopped")
+            if why := self._why_locked_out(ctx, error):
+                # One that is about to be stopped may have failed; nobody is promoted before it runs no more.
+                told = f"{ctx.instance} is not demoted: {why}"
+                return ActionResult(Ocf.OK, told) if stops else waiting(told)
+            rc = Ocf.NOT_RUNNING if isinstance(error, NoPod) else Ocf.ERR_GENERIC  # taken away: it has not broken down
+            return ActionResult(rc, f"{ctx.instance} cannot be demoted: {said(error)}")
+        return ActionResult(Ocf.OK, heard=True)
