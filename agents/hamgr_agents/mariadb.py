@@ -24,13 +24,16 @@ from hamgr.executor.sets import UNSAFE
 from hamgr.kube.errors import KubeError, Unavailable
 from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import address_of, grace_of
+from hamgr_agents.audit import TableAudit
 from hamgr_agents.durability import SETTINGS, risks
 from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
 from hamgr_agents.sql import (
+    LOCK_WAIT_TIMEOUT,
     STARVING,
+    TOO_MANY_CONNECTIONS,
     UNACKNOWLEDGED,
     AtWork,
     Lingers,
@@ -41,6 +44,7 @@ from hamgr_agents.sql import (
     said,
     writing,
 )
+from hamgr_agents.timers import Since
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -94,17 +98,20 @@ _READY_BY = Parameter(
 _CHECK_DURABILITY = Parameter(
     "check_durability",
     "Warn when a failover would lose acknowledged writes: by innodb_flush_log_at_trx_commit 0 or 2, by a binary log "
-    "without sync_binlog, or by a data directory that is on no claim.",
+    "without sync_binlog, by MyISAM tables, or by a data directory that is on no claim.",
     type="boolean",
     default="true",
     reloadable=True,
 )
 
 _LOST = 2013  # the client's own: no answer to a statement
-_TOO_MANY_CONNECTIONS = 1040
 _NO_DATABASE, _NO_TABLE, _NOT_ALLOWED = 1049, 1146, 1227
 _PASSING = (1040, 1053, 1205, 1213, 1317, 1927)  # no connection just now, a shutdown, a lock, a KILL
 
+_LOCKED_S = 30.0  # a backup holds its lock for less
+_WHY_LOCKED = (
+    "a session holds a lock, such as FLUSH TABLES WITH READ LOCK or BACKUP STAGE; find it with SHOW PROCESSLIST"
+)
 _WELL = Answer(heard=True, unprobed="")
 _NAME_AN_ACCOUNT = "the parameters user, secret and secret_key say how hamgr logs in"
 _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_probe: false"
@@ -147,6 +154,11 @@ class MariaDbAgent(PodAgent):
         capabilities=Capabilities(replaces=("mysql", "mariadb")),
     )
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._since = Since()
+        self._table_audit = TableAudit()
+
     def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
         """Trouble is the server's silence; what a living server complains about is a remark."""
         import pymysql  # 50 ms of import, and only here
@@ -161,7 +173,7 @@ class MariaDbAgent(PodAgent):
                 attributes = self.attributes(ctx, session, pod) if ctx.interval_ms else {}
         except (pymysql.MySQLError, OSError) as error:
             code, text = code_of(error), said(error)
-            if code == _TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
+            if code == TOO_MANY_CONNECTIONS:  # so it ends, too, when clients wait for a disk that hangs
                 told = f"{where} has no connection left (max_connections)"
                 if self._goes_on_waiting(ctx, pod):
                     return Answer(broken=f"{told}, and waits for a disk that does not answer", hangs=True, heard=True)
@@ -174,7 +186,10 @@ class MariaDbAgent(PodAgent):
 
     def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
         """What a monitor has put on record of a server that answers: how it would lose acknowledged writes."""
-        found = risks(pod, *session.rows(SETTINGS)[0]) if ctx.flag("check_durability") else ()
+        found: list[str] = []
+        if ctx.flag("check_durability"):
+            found += risks(pod, *session.rows(SETTINGS)[0])
+            found += self._table_audit.check(ctx.name, ctx.clock(), session, replicated=False).risks
         return {f"{UNSAFE}{ctx.name}": "; ".join(found) or None}
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
@@ -243,6 +258,7 @@ class MariaDbAgent(PodAgent):
 
         bound = max(min(ctx.seconds("write_timeout"), ctx.left_s()), _SHORTEST_S)
         has_its_time = bound >= min(ctx.seconds("write_timeout"), ctx.timeout_s / 2)  # or Kubernetes has had it
+        locked = f"{where} at {login.host} is locked"
         hung = f"{where} answers, but its disk does not: no write has come back within {bound:g} s"
         try:
             with writing(replace(login, bound_s=bound), access(ctx).kube.admit, _TURN_S) as session:
@@ -255,9 +271,14 @@ class MariaDbAgent(PodAgent):
         except pymysql.MySQLError as error:
             if code_of(error) == _LOST and "timed out" in str(error):
                 return _hung(login, where, hung, overdue=has_its_time)
+            if self._since(locked, code_of(error) == LOCK_WAIT_TIMEOUT) > _LOCKED_S:
+                return Answer(
+                    degraded=f"{where} has taken no writes for over {_LOCKED_S:g} s: {_WHY_LOCKED}", heard=True
+                )
             return _judge_write(error, where)
         except OSError as error:
             return Answer(trouble=f"{where} does not answer: {error}")
+        self._since(locked, False)
         return _WELL
 
     def login(self, ctx: ActionContext, pod: Obj) -> Login:
@@ -285,7 +306,10 @@ class MariaDbAgent(PodAgent):
         data = found.get("data") or {}
         if key not in data:
             raise KeyError(f"Secret {ctx.text('namespace')}/{secret} has no key {key}")
-        return base64.b64decode(data[key]).decode()
+        try:
+            return base64.b64decode(data[key]).decode()
+        except UnicodeDecodeError:  # its message quotes the value
+            raise ValueError(f"key {key} of Secret {ctx.text('namespace')}/{secret} is not UTF-8 text") from None
 
 
 def port_of(ctx: ActionContext) -> int:

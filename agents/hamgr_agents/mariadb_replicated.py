@@ -13,25 +13,16 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Metadata
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import (
-    PROMOTED,
-    WITNESS,
-)
-from hamgr.kube.objects import (
-    Obj,
-)
+from hamgr.executor.sets import CHECK_SWITCHOVER, PROMOTED, WITNESS
+from hamgr.kube.objects import Obj
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.replication.record import from_json
 from hamgr_agents.replication.view import replication
-from hamgr_agents.set_agent.attributes import (
-    role_of,
-)
+from hamgr_agents.set_agent.attributes import role_of
 from hamgr_agents.set_agent.monitor import InstanceMonitor
 from hamgr_agents.set_agent.parameters import SET_PARAMETERS
-from hamgr_agents.sql import (
-    Session,
-)
+from hamgr_agents.sql import Session
 
 
 class ReplicatedMariaDbAgent(InstanceMonitor):
@@ -97,5 +88,5 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
         return super().serves(ctx) if role_of(ctx) == PROMOTED else ActionResult(Ocf.NOT_RUNNING, "it takes no writes")
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
-        """Also ``witness``."""
-        return {**super().other_actions(), WITNESS: self.witness}
+        """Also ``witness`` and ``check-switchover``."""
+        return {**super().other_actions(), WITNESS: self.witness, CHECK_SWITCHOVER: self.check_switchover}

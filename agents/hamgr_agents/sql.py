@@ -22,6 +22,11 @@ _OWN_CODES = (0, *range(2000, 3000))
 _REFUSED_LOGINS = (1045, 1129, 1130, 1203, 1226, 1251, 1524, 1698, 1820, 1862, 2059, 3159, 4150, 4151)
 _NOT_ALLOWED = (1044, 1095, 1142, 1227)  # for a database, another's thread, a table, a statement
 
+_CREDENTIALS = re.compile(r"\b(IDENTIFIED|(MASTER_)?PASSWORD)\b", re.IGNORECASE)
+_QUOTES_A_VALUE = (1064, 1300, 1366, 1470, 1525)  # errors of syntax, character set, length and value
+
+LOCK_WAIT_TIMEOUT = 1205
+TOO_MANY_CONNECTIONS = 1040
 STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for someone to free space')"
 """How many sessions of a server wait for space on its disk. It looks for some once a minute."""
 UNACKNOWLEDGED = "information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"
@@ -72,6 +77,13 @@ def code_of(error: Exception) -> int:
 def said(error: Exception) -> str:
     """An error's own words, without its code."""
     return str(error.args[-1]) if error.args else type(error).__name__
+
+
+def without_credentials(message: str) -> str:
+    """Return a replication error without the part of its quoted statement that may hold a password."""
+    head, mark, query = message.partition("Query: ")
+    found = _CREDENTIALS.search(query)
+    return f"{head}{mark}{query[: found.end()]} ***'" if found else message
 
 
 _WITHOUT_TLS: set[tuple[str, int]] = set()  # servers that have said that they have none
@@ -181,7 +193,13 @@ class Session:
     def rows(self, statement: str, *values: object) -> list[tuple[Any, ...]]:
         """The answer to a question."""
         with _told(self.login, statement) as told, self._connection.cursor() as cursor:
-            cursor.execute(statement, values or None)
+            try:
+                cursor.execute(statement, values or None)
+            except Exception as error:
+                if code_of(error) in _QUOTES_A_VALUE and _CREDENTIALS.search(statement):
+                    # The server truncates what it quotes, so masking known values would miss it.
+                    error.args = (code_of(error), re.sub(r"(?s)'.*'|'.*", "'***'", said(error)))
+                raise
             found = list(cursor.fetchall())
             if TRACING.is_heard:
                 told.append(f"{len(found)} rows" if len(found) != 1 else f"({', '.join(map(str, found[0]))})")

@@ -443,6 +443,17 @@ class Switchover(Request[Switched]):
 
 
 @dataclass(frozen=True, slots=True)
+class CheckSwitchover(Request[Switched]):
+    """Asks the servers whether anything would hold up a switchover, and to which instance it can go."""
+
+    kind = "check-switchover"
+    only_asks = True
+    answer = Switched
+    resource: str
+    node: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Reseed(Request[Done]):
     """Replaces a replica's data by a copy of the others'. instance: such as mariadb:1."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from datetime import datetime
 from math import inf
 
@@ -10,14 +11,14 @@ import click
 
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
-from hamgr.api.requests import Switched, Switchover
+from hamgr.api.requests import CheckSwitchover, Switched, Switchover
 from hamgr.api.status import RESOURCE_DEGRADED, StatusDoc
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
-from hamgr.executor.sets import is_in_step
+from hamgr.executor.sets import ENDED_SESSIONS, is_in_step
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
 
@@ -29,6 +30,8 @@ _WHOLE_S = 1.0
 def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, float | None]:
     """Order it and wait until the set is whole again; people are told as it goes. With the answer, for how many seconds
     nobody took writes. Raises CommandError, StoreError."""
+    if not order.accept_loss and order.timeout_s > 0:
+        order = replace(order, node=_check(store, order) or order.node)
     began, before, earlier = time.time(), last_status(store), _undone(store)
     answer = ask_through(store, order)
     if output == TEXT:
@@ -37,6 +40,8 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     done = _promoted(store, answer, deadline, before, earlier)
     if done != answer:
         why = _refused(store, answer, began) or "`hamgr events` says what happened"
+        if ended := ended_sessions(store, answer, began):
+            why += f"; {ENDED_SESSIONS}{ended}"
         if done is None:
             raise CommandError(f"{answer.instance} was not promoted within {order.timeout_s:g} s: {why}", Exit.TIMEOUT)
         told = f"{done.instance} on {done.node} was promoted in place of {answer.instance}: {why}"
@@ -45,6 +50,8 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
         if output == TEXT:
             click.echo(told)
         answer = done
+    if output == TEXT and (ended := ended_sessions(store, answer, began)):
+        click.echo(f"{answer.before} {ENDED_SESSIONS}{ended}")
     away_s = _outage_s(store, answer, began)
     while behind := not_in_step(before, last_status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
@@ -57,6 +64,24 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
         away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
         click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
     return answer, away_s
+
+
+def _check(store: Store, order: Switchover) -> str:
+    """Have both servers checked before any client is touched, and return the successor's node. Raises CommandError."""
+    try:
+        return ask_through(store, CheckSwitchover(order.resource, order.node)).node
+    except CommandError as error:
+        if error.code != Exit.CONFIG:
+            raise
+        return ""  # an older leader has no such check; a constraint refuses the switchover itself as well
+
+
+def ended_sessions(store: Store, order: Switched, since: float) -> str:
+    """Return the client sessions that the old master has ended since that time, or an empty string."""
+    events = (
+        event for _, event in _events(store, since) if (event.code, event.resource) == ("operation", order.before)
+    )
+    return ", ".join(filter(None, (event.text.partition(ENDED_SESSIONS)[2] for event in events)))
 
 
 def new_trouble(before: StatusDoc, now: StatusDoc, order: Switched) -> str:

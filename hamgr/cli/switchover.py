@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+
 import click
 
 from hamgr.api.exits import Exit
@@ -12,7 +14,7 @@ from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.output import TEXT, as_document, output_option
-from hamgr.cli.switching import switch
+from hamgr.cli.switching import ended_sessions, switch
 from hamgr.clusterfile.options import duration_ms
 
 
@@ -37,9 +39,11 @@ def switchover(
     store = open_store(target(ctx))
     try:
         order = Switchover(resource, node, timeout_s, accept_loss)
+        began = time.time()
         answer, away_s = switch(store, order, output)
         if output != TEXT:
-            click.echo(as_document({**order_document(order, answer), "away_s": away_s}, output))
+            more = {"away_s": away_s, "ended_sessions": ended_sessions(store, answer, began)}
+            click.echo(as_document({**order_document(order, answer), **more}, output))
         return Exit.OK
     finally:
         store.close()

@@ -37,7 +37,7 @@ from hamgr.executor.agent import (
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry, UnknownAgent
-from hamgr.executor.sets import NoRecord, Peer, SharedRecord
+from hamgr.executor.sets import PREFIXES, NoRecord, Peer, SharedRecord
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.objects import POD
@@ -659,7 +659,10 @@ class Executor:
                 finished_at=time.time(),
                 exec_ms=round((now - run.started_at) * 1000),
                 queue_ms=round((run.started_at - run.queued_at) * 1000),
-                attributes=result.attributes,
+                attributes={
+                    name: READ.masked(value) if value and name.startswith(PREFIXES) else value
+                    for name, value in result.attributes.items()
+                },
                 waiting=result.waiting,
                 acted=result.acted,
                 has_all=result.has_all,

@@ -18,7 +18,11 @@ from hamgr.cib.scores import parse
 __all__ = [
     "AILING",
     "ALONE",
+    "CHECK_SWITCHOVER",
+    "ENDED_SESSIONS",
     "FIT",
+    "MISCONFIGURED",
+    "NOTE",
     "PREFIXES",
     "PROMOTED",
     "READS",
@@ -26,6 +30,7 @@ __all__ = [
     "SEED",
     "STATE",
     "STOPPED",
+    "SUCCESSOR",
     "UNPROBED",
     "UNPROMOTED",
     "UNSAFE",
@@ -67,9 +72,32 @@ UNTENDED = "untended-"
 """Prefix of an attribute of a promoted instance that says why its agent cannot look after it: critical."""
 AILING = "ailing-"
 """Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
-PREFIXES = (STATE, READS, WRITES, SEED, SAVED, ALONE, UNSAFE, UNPROBED, UNSTARTABLE, UNTENDED, AILING)
+MISCONFIGURED = "misconfigured-"
+"""Prefix of an attribute of any instance that names a setting which the operator has to correct: a warning."""
+NOTE = "note-"
+"""Prefix of an attribute of any instance that the status shows as a notice."""
+PREFIXES = (
+    STATE,
+    READS,
+    WRITES,
+    SEED,
+    SAVED,
+    ALONE,
+    UNSAFE,
+    UNPROBED,
+    UNSTARTABLE,
+    UNTENDED,
+    AILING,
+    MISCONFIGURED,
+    NOTE,
+)
 FIT = 100
 """The promotion score from which a replica has all that was acknowledged, as far as it can tell by itself."""
+CHECK_SWITCHOVER, SUCCESSOR = "check-switchover", "successor"
+"""An optional action of the promoted instance, and the key in its meta that names the instance to be promoted. It
+changes nothing. Any result but OK refuses the switchover."""
+ENDED_SESSIONS = "ended sessions: "
+"""Begins the list of client sessions in the reason of a demotion, which `hamgr switchover` prints."""
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _OTHERS_S = 1.0  # for an answer of another instance: writes may wait meanwhile, or a replica has to part from it
+_LONGEST_PASSWORD = 96
 _RECORD_S = 1.0  # for a change of it
 
 
@@ -47,6 +49,21 @@ class Terms:
     lag_s: float = 10.0
     events: bool = True
     ca: str = ""
+
+    @property
+    def password_problem(self) -> str:
+        """Why MariaDB cannot replicate with the Secret's password, or an empty string."""
+        if len(self.password.encode()) <= _LONGEST_PASSWORD:
+            return ""
+        return (
+            f"the value in replica_secret is longer than the {_LONGEST_PASSWORD} bytes that CHANGE MASTER accepts, so "
+            "replicas log in with its SHA-256 in hex; shorten it"
+        )
+
+    @property
+    def sql_password(self) -> str:
+        """The password of the replicas' account."""
+        return hashlib.sha256(self.password.encode()).hexdigest() if self.password_problem else self.password
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +136,7 @@ class Group:
     def source(self, number: int) -> Source:
         """How a replica follows that instance. Raises Away."""
         at = self.locate(number)
-        return Source(at.host, at.port, self.terms.account, self.terms.password, self.terms.ca if at.ca else "")
+        return Source(at.host, at.port, self.terms.account, self.terms.sql_password, self.terms.ca if at.ca else "")
 
     def all_have_tls(self) -> bool:
         """Whether all instances that run do: while it is switched on or off, one after the other has it."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from hamgr.executor.sets import ENDED_SESSIONS
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
@@ -53,6 +54,7 @@ _SLICE_S = 0.5
 _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tried
 _TURN_S = 5.0
 _PAUSE_S = 0.02
+_NAMED_SESSIONS = 20
 _OLDER = "the record of the set is older than its servers"
 _UNRELATED = "its data have another history than the master's"
 _UNSEEN = "nobody has compared its data with the master's"
@@ -520,7 +522,7 @@ def _become_master(
         stopped.result()
     if not group.terms.degrade:  # writes will wait for replicas: have them log in at once
         with suppress(PermissionError):  # the next monitor tells that
-            keep_replica_account(session, group.terms.account, group.terms.password, tls=group.all_have_tls())
+            keep_replica_account(session, group.terms.account, group.terms.sql_password, tls=group.all_have_tls())
     _open(group, session, record, waits=not group.terms.degrade)
 
 
@@ -560,7 +562,7 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
         return Heard(group.names[number], Position(), _UNSEEN, apart=True)  # its numbers may be of any history
     if cause := find_break(group, record, number, seen):
         has = (unapplied.has if unapplied else seen.has()) if number in record.armed else Position()
-        why = _why_not(seen, record, number) or explain(cause, group.names[number])
+        why = why_not_promotable(seen, record, number) or explain(cause, group.names[number])
         return Heard(group.names[number], has, why, True, seen.applied, seen.state)
     if record.master is not None and seen.replication and (why := why_position_is_unreliable(record, seen)):
         return Heard(group.names[number], seen.written if seen.is_member else Position(), why, apart=True)
@@ -568,10 +570,13 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
     if unapplied is not None:  # others may have all of that, and be promoted
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied, seen.state)
     stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
-    return Heard(group.names[number], seen.has(), _why_not(seen, record, number), is_errant, stuck_at, seen.state)
+    return Heard(
+        group.names[number], seen.has(), why_not_promotable(seen, record, number), is_errant, stuck_at, seen.state
+    )
 
 
-def _why_not(seen: Seen, record: SetRecord, number: int) -> str:
+def why_not_promotable(seen: Seen, record: SetRecord, number: int) -> str:
+    """Return why a replica is no complete copy of the master, or an empty string."""
     if number in record.unrelated:
         return _UNRELATED
     if seen.replication is not None and seen.replication.broken:
@@ -579,53 +584,45 @@ def _why_not(seen: Seen, record: SetRecord, number: int) -> str:
     return seen.why_no_copy(had_filter=number in record.incomplete)
 
 
-def check_successor(group: Group, number: int) -> None:
-    """Before a switchover ends any client: raises Refused unless that instance could take over soon."""
-    try:
-        seen = group.look_at(number)
-    except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
-        why = f"it does not answer ({said(error)})"
-    else:
-        lag_s = group.terms.lag_s
-        lags = f"it is more than {lag_s:g} s behind (max_lag)" if seen.behind_s() > lag_s else ""
-        record = group.record()
-        cause = find_break(group, record, number, seen)
-        doubt = explain(cause, group.name(number)) if cause else why_position_is_unreliable(record, seen)
-        why = _why_not(seen, record, number) or doubt or lags
-    if why:
-        raise Refused(f"{group.names[group.me]} goes on as the master, {group.name(number)} cannot take over: {why}")
-
-
-def demote(group: Group, until: float, *, handover_s: float | None, stops: bool = False) -> None:
+def demote(group: Group, until: float, *, handover_s: float | None, stops: bool = False) -> str:
     """Take no writes any more, and have no client left. handover_s: of a switchover, how long the whole may take.
 
     stops: whether the server is stopped before somebody is promoted, who cannot ask it then for what is missing. So it
     hands that on first: what only it had would keep it out of the set afterwards.
 
-    Raises Refused when it takes writes as before, and what sessions raise.
+    Returns which sessions it has ended. Raises Refused when it takes writes as before, and what sessions raise.
     """
     _end_late_sessions(group, group.others())
     with writing(group.locate(group.me), group.admit, left(until)) as session:
         record, seen = group.record(), look(session)
         if seen.read_only:
-            return
+            return ""
         note_reset(group, record, seen)
         note_events(group, session, seen)
         if handover_s is not None:  # on record first: once it is closed, writes would wait for that as well
             until = min(until, time.monotonic() + handover_s)
             _hand_over(group, Handover(group.me, str(seen.written), time.time() + handover_s))
+        ended: dict[int, str] = {}
         try:
-            last = close_for_writes(session, until)
+            last = close_for_writes(session, until, ended)
         except NotYet as error:
             if handover_s is not None:
                 _hand_over(group, None)
-            raise Refused(f"{group.names[group.me]} goes on as the master: {error}") from error
+            why = "; ".join(filter(None, (str(error), _describe_ended(ended))))
+            raise Refused(f"{group.names[group.me]} goes on as the master: {why}") from error
         if stops:
             is_handed_on = _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
             end_stuck_readers(session)
             if handover_s is None:  # else writes wait, and the promotion puts it on record
                 state = look(session).state.at_most(last)
                 group.update(lambda now: now.having_reached(group.me, state) if is_handed_on or now.alone else now)
+    return _describe_ended(ended)
+
+
+def _describe_ended(sessions: Mapping[int, str]) -> str:
+    named = [f"{number} ({who})" for number, who in sessions.items()]
+    more = f" and {len(named) - _NAMED_SESSIONS} more" if len(named) > _NAMED_SESSIONS else ""
+    return f"{ENDED_SESSIONS}{', '.join(named[:_NAMED_SESSIONS])}{more}" if named else ""
 
 
 def note_events(group: Group, session: Session, seen: Seen) -> None:

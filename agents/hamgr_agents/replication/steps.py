@@ -13,11 +13,11 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
+from hamgr_agents.audit import why_binlog_is_incomplete
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
 from hamgr_agents.replication.view import HEARTBEAT_S, RESCUE_RETRY_S, Replication, look, replica_hosts, replication
-from hamgr_agents.sql import UNACKNOWLEDGED, Session, is_silence, unlogged
+from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, UNACKNOWLEDGED, Session, is_silence, unlogged
 
-_LOCKED_OUT = 1205  # ER_LOCK_WAIT_TIMEOUT
 _NO_SUCH_THREAD = 1094
 _NO_SUCH_QUERY = 1957
 _NO_MASTER_INFO = 1201
@@ -257,7 +257,7 @@ def disabled_events(session: Session, before: Collection[str]) -> frozenset[str]
 
 
 def _event(schema: object, name: object) -> str:
-    return f"{_quoted(schema)}.{_quoted(name)}"
+    return f"{quote_name(schema)}.{quote_name(name)}"
 
 
 def _enable_events(session: Session, disabled: Collection[str]) -> None:
@@ -272,37 +272,34 @@ def _enable_events(session: Session, disabled: Collection[str]) -> None:
         if (event := _event(schema, name)) in disabled:
             continue
         user, _, host = str(definer).rpartition("@")
-        owner = f"{_quoted(user)}@{_quoted(host)}"
+        owner = f"{quote_name(user)}@{quote_name(host)}"
         with unlogged(session):
             session.run(f"ALTER DEFINER = {owner} EVENT {event} ENABLE")
 
 
 def why_unfit(session: Session) -> str:
     """What a server's configuration has that no argument overrules and no set can work with; empty: nothing."""
-    (status,) = session.named("SHOW BINLOG STATUS")
-    names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
-    if filters := " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name]):
-        why = "replicas would never get those rows, and a failover would lose them"
-        return f"take {filters} out of the server's configuration, since {why}"
+    if why := why_binlog_is_incomplete(session):
+        return why
     data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
     if data != init_file.parent:  # which is where the pod's scripts look
         return f"its data are in {data}, not in {init_file.parent}: name that by --datadir in the container's arguments"
     return ""
 
 
-def close_for_writes(session: Session, until: float) -> Position:
+def close_for_writes(session: Session, until: float, ended: dict[int, str] | None = None) -> Position:
     """Read-only, and no client of before is left: what the server has written until then is the answer.
 
-    until: on the monotonic clock. Raises NotYet, and the server takes writes again.
+    until: on the monotonic clock. ended: as in `end_clients`. Raises NotYet, and the server takes writes again.
     """
     events = session.one("SELECT @@event_scheduler")
     if events == "ON":
         session.run("SET GLOBAL event_scheduler = OFF")
     try:
-        _become_read_only(session, until)
+        _become_read_only(session, until, ended)
         # Who comes now finds it read-only and is not waited for: probes that are ended come again at once.
-        before = end_clients(session)
-        while before & end_clients(session):
+        before = end_clients(session, ended)
+        while before & end_clients(session, ended):
             if time.monotonic() >= until:
                 raise NotYet("its clients' connections do not end")
             time.sleep(_PAUSE_S)
@@ -314,7 +311,7 @@ def close_for_writes(session: Session, until: float) -> Position:
     return position(str(session.one("SELECT @@gtid_binlog_pos")))
 
 
-def _become_read_only(session: Session, until: float) -> None:
+def _become_read_only(session: Session, until: float, ended: dict[int, str] | None) -> None:
     """A running statement or a table lock of a client holds it up: after a second those clients are ended. So do
     commits that wait for a replica, and nothing may end these."""
     import pymysql
@@ -326,7 +323,7 @@ def _become_read_only(session: Session, until: float) -> None:
         try:
             session.run("SET GLOBAL read_only = 1")
         except pymysql.MySQLError as error:
-            if error.args[:1] != (_LOCKED_OUT,):
+            if error.args[:1] != (LOCK_WAIT_TIMEOUT,):
                 raise
             waiting = set(unacknowledged(session))
             if waited & waiting:
@@ -335,16 +332,24 @@ def _become_read_only(session: Session, until: float) -> None:
                 raise NotYet("a statement or a lock of a client keeps it from becoming read-only") from error
             waited = waiting
             if not waiting:  # a server whose waiting clients were ended does not shut down any more
-                end_clients(session)
+                end_clients(session, ended)
         else:
             return
 
 
-def end_clients(session: Session) -> set[int]:
+def end_clients(session: Session, ended: dict[int, str] | None = None) -> set[int]:
     """End the connections of clients; their numbers. KILL CONNECTION: after KILL QUERY a client whose commit waits for
     an acknowledgement would be told that it was acknowledged. SOFT: or the wait itself ends, which one commit does for
-    all that are committed together with it, and their clients would be told so."""
-    numbers = _threads(session, _CLIENTS)
+    all that are committed together with it, and their clients would be told so.
+
+    ended: collects who they were, busy ones first. Statements are left out because they may contain secrets.
+    """
+    columns = "id, CONCAT(user, '@', host, IF(command = 'Sleep', '', CONCAT(', busy for ', time, ' s')))"
+    order = "command = 'Sleep', time DESC"
+    found = session.rows(f"SELECT {columns} FROM information_schema.processlist WHERE {_CLIENTS} ORDER BY {order}")
+    numbers = {int(number) for number, _ in found}
+    if ended is not None:
+        ended.update({int(number): str(who) for number, who in found if number not in ended})
     _kill(session, numbers)
     return numbers
 
@@ -592,5 +597,6 @@ def _has_relay_log(session: Session) -> bool:
     return False
 
 
-def _quoted(name: object) -> str:
+def quote_name(name: object) -> str:
+    """Return a name as an SQL identifier."""
     return "`" + str(name).replace("`", "``") + "`"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from dataclasses import dataclass, field, replace
 from math import inf
 
@@ -47,6 +45,7 @@ from hamgr_agents.replication.view import (
     replication,
 )
 from hamgr_agents.sql import Admit, Login, Session, is_silence, said, writing
+from hamgr_agents.timers import Since
 
 TURN_S = 1.0  # for which another action on the same server is waited for
 _STEPS = 4  # of one turn
@@ -72,49 +71,6 @@ _LAGS_S = 5.0
 it has received so far."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
-
-
-@dataclass
-class Since:
-    """For how long something is so, by our own clock."""
-
-    _began: dict[str, float] = field(default_factory=dict)
-    _ended: dict[str, float] = field(default_factory=dict)
-    _asked: dict[str, float] = field(default_factory=dict)
-    _lately: dict[str, tuple[str, float]] = field(default_factory=dict)
-    _guard: threading.Lock = field(default_factory=threading.Lock)
-
-    def lately(self, what: str, found: str, within_s: float) -> str:
-        """What is found now, or else was last within that time; empty: nothing."""
-        with self._guard:
-            now = time.monotonic()
-            self._lately = {key: (text, until) for key, (text, until) in self._lately.items() if until > now}
-            if found:
-                self._lately[what] = found, now + within_s
-            return self._lately.get(what, ("", now))[0]
-
-    def unchanged(self, what: str, value: str) -> float:
-        """Seconds since it was first seen to have this value; 0 without one."""
-        if self.lately(what, "", UNWATCHED_S) != value:
-            self(what, False)
-        self.lately(what, value, UNWATCHED_S)
-        return self(what, bool(value))
-
-    def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
-        """Seconds since it began; 0 when it is not so, or only just. pause_s: what is so again within that time was so
-        all along."""
-        with self._guard:
-            now = time.monotonic()
-            for unwatched in [key for key, at in self._asked.items() if now - at > UNWATCHED_S]:
-                for times in (self._asked, self._began, self._ended):
-                    times.pop(unwatched, None)
-            self._asked[what] = now
-            if so:
-                self._ended.pop(what, None)
-                return now - self._began.setdefault(what, now)
-            if what in self._began and now - self._ended.setdefault(what, now) >= pause_s:
-                del self._began[what], self._ended[what]
-            return 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -688,10 +644,13 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         broken = now.code == _NOT_SENT
         return State(told, told if stale or broken else "yes", fit=group.me in record.armed, broken=broken)
     behind = seen.behind_s()
+    blocked_s = since.unchanged(f"{name} is blocked", str(seen.applied) if seen.blocked else "")
     if lag := since.lately(
         f"{name} lags", f"{_rounded(behind)} s behind" if behind > group.terms.lag_s else "", _LAGS_S
     ):
         return State(lag, f"it is {lag}")
+    if blocked_s >= _CATCH_UP_S:
+        return State("replication waits for a lock that a session holds", fit=group.me in record.armed)
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)
 
 

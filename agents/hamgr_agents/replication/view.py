@@ -10,7 +10,7 @@ from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, position, writers
 from hamgr_agents.replication.settings import ACCOUNTS, APPLIER_GUARD, GUARD_ERROR
-from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session
+from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session, without_credentials
 
 HEARTBEAT_S = 0.25
 """How often a master that has nothing to send tells its replicas so."""
@@ -71,6 +71,7 @@ class Seen:
     unlogged: Writers = field(default_factory=Writers)  # of gtid_slave_pos, what its binary log knows nothing of
     is_member: bool = False  # its binary log has a mark, and so everything that it has applied since
     jumped: Writers = field(default_factory=Writers)  # a member's gtid_slave_pos beyond its binary log: not counted
+    blocked: bool = False  # applying waits for a table lock or a global read lock
     guarded: bool = True  # init_slave is APPLIER_GUARD
     outside_source: Replication | None = None  # a member's connection to a server outside the set
 
@@ -128,7 +129,9 @@ class Seen:
 _LOOK = (
     "SELECT @@read_only, @@server_id, @@gtid_binlog_pos, @@gtid_slave_pos, @@gtid_binlog_state, "
     "@@rpl_semi_sync_master_enabled, @@init_slave, @@report_user, "
-    f"(SELECT MAX(time_ms) FROM {UNACKNOWLEDGED}), {STARVING}"
+    f"(SELECT MAX(time_ms) FROM {UNACKNOWLEDGED}), {STARVING}, "
+    "EXISTS (SELECT 1 FROM information_schema.processlist "
+    "WHERE command IN ('Slave_SQL', 'Slave_worker') AND state LIKE 'Waiting for % lock')"
 )
 
 
@@ -138,7 +141,9 @@ def look(session: Session) -> Seen:
     It has to answer also while commits wait for an acknowledgement. With a second one behind the first, whoever reads
     information_schema.global_status waits as well; SHOW STATUS for one name does not.
     """
-    read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving = session.rows(_LOOK)[0]
+    read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving, blocked = session.rows(
+        _LOOK
+    )[0]
     follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
     logged = writers(_text(state))
@@ -155,6 +160,7 @@ def look(session: Session) -> Seen:
         acknowledges=[_text(value) for _, value in acknowledges] == ["ON"],
         replication=follows,
         unlogged=unlogged,
+        blocked=bool(int(blocked)),
         guarded=_text(guard) == APPLIER_GUARD,
     )
     return _correct_by_binary_log(seen, logged, _text(account)) if logged.has_mark() else seen
@@ -219,6 +225,7 @@ def still_receives(session: Session, master: str, port: int, within_s: float = 2
 def _replication(row: Mapping[str, Any]) -> Replication:
     behind = row["Seconds_Behind_Master"]
     io_code, sql_code = int(row["Last_IO_Errno"] or 0), int(row["Last_SQL_Errno"] or 0)
+    error = str(row["Last_SQL_Error"] or row["Last_IO_Error"] or "")
     return Replication(
         master=str(row["Master_Host"]),
         port=int(row["Master_Port"]),
@@ -226,7 +233,7 @@ def _replication(row: Mapping[str, Any]) -> Replication:
         sql=row["Slave_SQL_Running"] == "Yes",
         received=position(_text(row["Gtid_IO_Pos"])),
         behind_s=None if behind is None else float(behind),
-        trouble=_REFUSED if sql_code == GUARD_ERROR else str(row["Last_SQL_Error"] or row["Last_IO_Error"] or ""),
+        trouble=_REFUSED if sql_code == GUARD_ERROR else without_credentials(error),
         code=sql_code or io_code,
         relay_file=str(row["Relay_Log_File"] or ""),
         broken=bool(sql_code) and row["Slave_SQL_Running"] != "Yes",

@@ -7,42 +7,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from hamgr.executor.agent import ActionContext
-from hamgr.executor.sets import (
-    STOPPED,
-)
+from hamgr.executor.sets import STOPPED
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
-from hamgr.kube.objects import (
-    LABEL_CLUSTER,
-    LABEL_INSTANCE,
-    LABEL_RESOURCE,
-    POD,
-    Obj,
-    is_terminating,
-)
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_INSTANCE, LABEL_RESOURCE, POD, Obj, is_terminating
 from hamgr.kube.pods import address_of, has_ended
 from hamgr.kube.volumes import UnusableVolume
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
-from hamgr_agents.replication.instance_pod import (
-    CERTIFICATES,
-    SEEDED,
-    certificates_of,
-    data_claim,
-    reports_as,
-)
-from hamgr_agents.replication.tending import Since
-from hamgr_agents.set_agent.init_container import (
-    preparation_variable,
-)
+from hamgr_agents.replication.instance_pod import CERTIFICATES, SEEDED, certificates_of, data_claim, reports_as
+from hamgr_agents.set_agent.init_container import preparation_variable
 from hamgr_agents.set_agent.parameters import replica_user_of
-from hamgr_agents.sql import (
-    Login,
-    authorities,
-    is_not_allowed,
-    is_refused_login,
-    said,
-)
+from hamgr_agents.sql import TOO_MANY_CONNECTIONS, Login, authorities, code_of, is_not_allowed, is_refused_login, said
 
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
@@ -59,7 +35,6 @@ class SetAccess(MariaDbAgent):
 
     def __init__(self) -> None:
         super().__init__()
-        self._since = Since()
         self._guard = threading.Lock()
         self._passwords: dict[tuple[str, str, str], Cached] = {}
 
@@ -70,7 +45,7 @@ class SetAccess(MariaDbAgent):
     def _why_locked_out(self, ctx: ActionContext, met: Exception) -> str:
         """After an error: why hamgr cannot log in at the instance, act there or read the set's record, which no
         restart would change; empty: it can."""
-        if is_refused_login(met):
+        if is_refused_login(met) or code_of(met) == TOO_MANY_CONNECTIONS:
             return f"hamgr cannot log in: {said(met)}"
         if is_not_allowed(met):
             return f"hamgr's account lacks a privilege: {said(met)}"

@@ -5,13 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from hamgr.executor.agent import ActionContext
-from hamgr.executor.sets import (
-    READS,
-    STATE,
-    UNTENDED,
-    WRITES,
-    promotion_score,
-)
+from hamgr.executor.sets import READS, STATE, UNTENDED, WRITES, promotion_score
 
 SCORE_HEIR, SCORE_MASTER, SCORE_FIRST, SCORE_BEHIND, SCORE_NEVER = 2000, 1000, 10, 1, "-INFINITY"
 

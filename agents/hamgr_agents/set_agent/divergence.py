@@ -7,26 +7,16 @@ from math import inf
 
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import KubeError
-from hamgr.kube.objects import (
-    Obj,
-    uid_of,
-)
+from hamgr.kube.objects import Obj, uid_of
 from hamgr.kube.pods import address_of
-from hamgr_agents.replication.instance_pod import (
-    certificates_of,
-)
+from hamgr_agents.replication.instance_pod import certificates_of
 from hamgr_agents.replication.ledger import Entry, entry_for
 from hamgr_agents.replication.sidecar import Sidecar, ledger_entry
 from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.access import Cached, SetAccess
-from hamgr_agents.set_agent.init_container import (
-    replaced_by,
-)
+from hamgr_agents.set_agent.init_container import replaced_by
 from hamgr_agents.set_agent.parameters import copy_port_of
-from hamgr_agents.sql import (
-    authorities,
-    said,
-)
+from hamgr_agents.sql import authorities, said
 
 _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger

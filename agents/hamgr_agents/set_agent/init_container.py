@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-from hamgr.kube.objects import (
-    Obj,
-)
-from hamgr_agents.replication.instance_pod import (
-    PREPARE,
-    REPLACED,
-)
+from hamgr.kube.objects import Obj
+from hamgr_agents.replication.instance_pod import PREPARE, REPLACED
 
 
 def preparation_exit_code(pod: Obj) -> int:

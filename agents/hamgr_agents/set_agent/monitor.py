@@ -11,6 +11,8 @@ from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.executor.sets import (
     AILING,
     ALONE,
+    MISCONFIGURED,
+    NOTE,
     PROMOTED,
     READS,
     SAVED,
@@ -23,23 +25,17 @@ from hamgr.executor.sets import (
 )
 from hamgr.kube.errors import Barred, KubeError, Unavailable
 from hamgr.kube.pods import Judgment, PodState, node_of
+from hamgr_agents.audit import Findings, audit_replication_settings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import access
 from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group
-from hamgr_agents.replication.instance_pod import (
-    reports_as,
-)
-from hamgr_agents.replication.promotion import (
-    Refused,
-    SetBack,
-    note_events,
-    promote,
-)
+from hamgr_agents.replication.instance_pod import reports_as
+from hamgr_agents.replication.promotion import Refused, SetBack, note_events, promote
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
-from hamgr_agents.replication.tending import TURN_S, State, stop_reconnecting, tend_master, tend_replica
+from hamgr_agents.replication.tending import TURN_S, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.view import Seen, look, still_receives
 from hamgr_agents.set_agent.attributes import (
     SCORE_MASTER,
@@ -51,16 +47,8 @@ from hamgr_agents.set_agent.attributes import (
 )
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.roles import InstanceRoles
-from hamgr_agents.set_agent.start import (
-    InstanceStart,
-)
-from hamgr_agents.sql import (
-    Session,
-    end_late_session,
-    is_silence,
-    said,
-    writing,
-)
+from hamgr_agents.set_agent.start import InstanceStart
+from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
 
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _HOUR_S = 3600.0
@@ -170,6 +158,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                 end_late_session(session, group.admit)
                 seen = look(session)
                 changed = drift.drifted(session) if ctx.interval_ms else {}
+                findings = self._audit(ctx, session, seen) if ctx.interval_ms else Findings()
             self._unseen.pop(ctx.instance, None)
             result = _restore_settings(ctx, group, changed, result) if ctx.interval_ms else result
             if ctx.interval_ms and not seen.waits_s and self._is_time_for_certificates(ctx):
@@ -188,7 +177,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                 is_left = bool(result.attributes.get(f"{UNSAFE}{ctx.instance}"))
                 state = tend_master(group, self._since, may_not_wait=is_left and drift.may_acknowledge_alone(changed))
                 with writing(login, group.admit, TURN_S) as session:
-                    account, password = group.terms.account, group.terms.password
+                    account, password = group.terms.account, group.terms.sql_password
                     keep_replica_account(session, account, password, tls=group.all_have_tls())
                     note_events(group, session, seen)
                 self._apply_event_setting(ctx, group)
@@ -201,7 +190,9 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                 }
                 attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
-                attributes |= {**result.attributes, **_unsafe(ctx, result, state)}
+                attributes |= {**result.attributes, **_unsafe(ctx, result, state.foreign, *findings.risks)}
+                attributes[f"{NOTE}{ctx.instance}"] = "; ".join(findings.notes) or None
+                attributes[f"{MISCONFIGURED}{ctx.instance}"] = group.terms.password_problem or None
                 # Whoever has to accept a loss wants to know since when.
                 acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
@@ -231,7 +222,24 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
         if saved:
             attributes[f"{SAVED}{ctx.instance}"] = saved
         reason = result.reason if result.acted else state.told
-        return replace(result, reason=reason, attributes={**attributes, **result.attributes})
+        attributes |= result.attributes
+        if ctx.interval_ms:
+            attributes |= _unsafe(ctx, result, *findings.risks)
+            attributes |= dict.fromkeys((f"{NOTE}{ctx.instance}", f"{MISCONFIGURED}{ctx.instance}"))
+        return replace(result, reason=reason, attributes=attributes)
+
+    def _audit(self, ctx: ActionContext, session: Session, seen: Seen) -> Findings:
+        """Return the settings, and on the master the tables, that endanger replication."""
+        settings = tuple(audit_replication_settings(session))
+        if seen.read_only:
+            return Findings(settings)
+        is_stalled = seen.waits_s or seen.without_space
+        found = self._table_audit.check(ctx.instance, ctx.clock(), None if is_stalled else session, replicated=True)
+        notes = found.notes
+        if (source := seen.outside_source) is not None:
+            advice = "a restart or switchover drops that, and so does RESET SLAVE ALL"
+            notes += (f"it is set up to replicate from {source.master}:{source.port}, outside the set; {advice}",)
+        return Findings((*settings, *found.risks), notes)
 
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
         """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
@@ -273,8 +281,8 @@ def _restore_settings(
     return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
 
 
-def _unsafe(ctx: ActionContext, result: ActionResult, state: State) -> dict[str, str | None]:
-    """How a master may lose acknowledged writes: by settings that could not be restored, and by who acknowledges."""
+def _unsafe(ctx: ActionContext, result: ActionResult, *risks: str) -> dict[str, str | None]:
+    """How a master may lose acknowledged writes: by settings that could not be restored, and by these risks."""
     name = f"{UNSAFE}{ctx.instance}"
-    found = (result.attributes.get(name), state.foreign)
+    found = (result.attributes.get(name), *risks)
     return {name: "; ".join(filter(None, found)) or None}

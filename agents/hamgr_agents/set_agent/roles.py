@@ -9,24 +9,14 @@ from math import inf
 from hamgr.cib.instances import RELUCTANT, number_of
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import (
-    FIT,
-    PROMOTED,
-    READS,
-    promotion_score,
-)
+from hamgr.executor.sets import FIT, PROMOTED, READS, SUCCESSOR, promotion_score
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr_agents.observation import waiting
 from hamgr_agents.replication.group import Away, NoPod
-from hamgr_agents.replication.promotion import (
-    Refused,
-    StillApplying,
-    check_successor,
-    demote,
-    promote,
-)
+from hamgr_agents.replication.promotion import Refused, StillApplying, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.switchover import check_successor, handover_budget_s
 from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.attributes import (
@@ -37,10 +27,7 @@ from hamgr_agents.set_agent.attributes import (
     SCORE_NEVER,
     instance_attributes,
 )
-from hamgr_agents.sql import (
-    is_silence,
-    said,
-)
+from hamgr_agents.sql import is_silence, said
 
 _GIVES_WAY_S = 3.0  # for which a demoted master has the first claim to its role
 _REFUSED_S = 60.0  # how long a refusal in favor of another instance counts, while that one runs
@@ -174,6 +161,19 @@ class InstanceRoles(SetAccess):
             return None
         return record.master if self._is_up(ctx, record.master) and time.time() >= record.handover.until else None
 
+    def check_switchover(self, ctx: ActionContext) -> ActionResult:
+        """Return OK if nothing would hold up a switchover from this master to the instance in the meta."""
+        import pymysql
+
+        budget_s = handover_budget_s(ctx.seconds("switchover_timeout"))
+        try:
+            check_successor(self._group(ctx), number_of(ctx.meta[SUCCESSOR]) or 0, budget_s)
+        except Refused as error:
+            return ActionResult(Ocf.ERR_GENERIC, str(error))
+        except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            return ActionResult(Ocf.ERR_GENERIC, f"hamgr cannot query {ctx.instance}: {said(error)}")
+        return ActionResult(Ocf.OK)
+
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""
         result = self._demote(ctx)
@@ -190,15 +190,18 @@ class InstanceRoles(SetAccess):
                 Ocf.OK, "its disk does not answer, nor would its clients end: it is about to be stopped"
             )
         followers = set(ctx.meta.get("CRM_meta_notify_promote_resource", "").split()) - {ctx.instance}
-        ordered_s = float(ctx.meta.get("order_switchover") or 0)
-        handover_s = (ordered_s or ctx.seconds("switchover_timeout")) if followers else None
+        budget_s = handover_budget_s(ctx.seconds("switchover_timeout"))
+        began = time.monotonic()
+        handover_s = min(float(ctx.meta.get("order_switchover") or 0) or inf, budget_s) if followers else None
         stops = ctx.instance in ctx.meta.get("CRM_meta_notify_stop_resource", "").split()
         try:
             group = self._group(ctx)
             if not stops and "order_accept_loss" not in ctx.meta and group.record().master == group.me:
                 for number in {peer.number for peer in ctx.peers if peer.instance in followers and peer.node}:
-                    check_successor(group, number)
-            demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
+                    check_successor(group, number, budget_s)
+            if handover_s is not None:  # the Service has been closed since before the check
+                handover_s = max(handover_s - (time.monotonic() - began), 0.0)
+            ended = demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
         except Refused as error:
             if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
                 return ActionResult(Ocf.OK, str(error))
@@ -212,4 +215,4 @@ class InstanceRoles(SetAccess):
                 return ActionResult(Ocf.OK, told) if stops else waiting(told)
             rc = Ocf.NOT_RUNNING if isinstance(error, NoPod) else Ocf.ERR_GENERIC  # taken away: it has not broken down
             return ActionResult(rc, f"{ctx.instance} cannot be demoted: {said(error)}")
-        return ActionResult(Ocf.OK, heard=True)
+        return ActionResult(Ocf.OK, ended, heard=True)

@@ -8,22 +8,9 @@ from typing import Any
 from hamgr.cib.instances import RELUCTANT
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import (
-    FIT,
-    PROMOTED,
-    Peer,
-)
+from hamgr.executor.sets import FIT, PROMOTED, Peer
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import (
-    LABEL_CLUSTER,
-    LABEL_RESOURCE,
-    POD,
-    PV,
-    Obj,
-    annotations_of,
-    name_of,
-    uid_of,
-)
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, Obj, annotations_of, name_of, uid_of
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import PASSWORD_VARIABLES, port_of
@@ -43,10 +30,7 @@ from hamgr_agents.replication.instance_pod import (
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import copy_progress
 from hamgr_agents.set_agent.access import Cached, SetAccess
-from hamgr_agents.set_agent.attributes import (
-    SCORE_NEVER,
-    instance_attributes,
-)
+from hamgr_agents.set_agent.attributes import SCORE_NEVER, instance_attributes
 from hamgr_agents.set_agent.init_container import (
     is_preparing,
     preparation_exit_code,

@@ -90,7 +90,7 @@ class Inquiry:
         return to_value(self._ask())
 
 
-FOLLOWED = (api.Debug.kind, api.Probe.kind, api.Trace.kind)
+FOLLOWED = (api.CheckSwitchover.kind, api.Debug.kind, api.Probe.kind, api.Trace.kind)
 """The kinds of requests whose answer is a `Following`."""
 
 
@@ -146,6 +146,7 @@ class RequestHandlers:
             api.AskDevice: self._ask_device,
             api.Ban: self._ban,
             api.CheckDisks: self._check_disks,
+            api.CheckSwitchover: lambda order, _by: Following(sets.check_switchover(parts, order)),
             api.Cleanup: self._cleanup,
             api.Clear: self._clear,
             api.Confirm: self._confirm,

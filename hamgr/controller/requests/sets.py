@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+import dataclasses
+from collections.abc import Callable, Collection, Sequence
+from concurrent.futures import wait
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -19,36 +21,32 @@ from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
 from hamgr.controller.transition.rolling import unmanaged_with_master, unwatched_master
 from hamgr.controller.tree import tree
-from hamgr.executor.sets import PROMOTED, STATE, UNPROMOTED, Peer, is_in_step, is_kept_out, promotion_score
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.sets import (
+    CHECK_SWITCHOVER,
+    PROMOTED,
+    STATE,
+    SUCCESSOR,
+    UNPROMOTED,
+    Peer,
+    is_in_step,
+    is_kept_out,
+    promotion_score,
+)
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
+
+_CHECK_S = 15
 
 
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     """Have another instance promoted within the order's time; then nothing is left of it. Raises Refusal."""
     if not order.timeout_s > 0:
         raise Refusal(f"the timeout {order.timeout_s!r} is no number of seconds above 0", Exit.USAGE)
-    clone, primitive = _with_roles(parts, order.resource)
-    peers = parts.peers.of(primitive)
-    before = next((peer for peer in peers if peer.role == PROMOTED), None)
-    until = parts.now() + order.timeout_s
-    earlier = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier order lends this one its loss
-
-    def to(peer: Peer) -> Overrides:
-        return earlier.switch(clone, peer.node, until).ordered(Order(primitive, "switchover", "", until))
-
-    refused: dict[str, Refusal] = {}
-    if before is not None and not before.lost and parts.cluster.configured.unique.get(primitive):
-        asked = [peer for peer in peers if peer.role == UNPROMOTED and not peer.lost and order.node in ("", peer.node)]
-        refused = {
-            peer.instance: why for peer in asked if (why := _would_not_last(parts, to(peer), clone, before, peer))
-        }
-        if refused and len(refused) == len(asked):
-            if not order.accept_loss:
-                raise refused[asked[0].instance]
-            refused = {}
-    chosen = _chosen([peer for peer in peers if peer.instance not in refused], order)
-    overrides = to(chosen)
+    _, primitive = _with_roles(parts, order.resource)
+    before, candidates = _find_candidates(parts, order)
+    chosen, until = _chosen(candidates, order), parts.now() + order.timeout_s
+    overrides = _overrides_for(parts, order, chosen, until)
     if order.accept_loss:
         loses = Order(primitive, "accept_loss", by, until), Order(primitive, "successor", chosen.instance, until)
         overrides = overrides.ordered(*loses)
@@ -63,6 +61,59 @@ def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     )
     parts.transitions.reschedule(f"{by} asked for a switchover")
     return api.Switched(chosen.instance, chosen.node, "" if before is None else before.instance)
+
+
+def check_switchover(parts: Parts, request: api.CheckSwitchover) -> Callable[[object], api.Switched]:
+    """Return a function, for another thread, that finds the best replica to which nothing holds up a switchover. Its
+    answer is empty if the agent has no such check, or no master is monitored. Both raise Refusal."""
+    order = api.Switchover(request.resource, request.node)
+    master, candidates = _find_candidates(parts, order)
+    best, executor = _chosen(candidates, order), parts.executor
+    lane = None if master is None or master.lost else (master.instance, master.node)
+    monitor = next((op for op in executor.recurring() if op.lane == lane), None)
+    if monitor is None or CHECK_SWITCHOVER not in parts.agents.get(monitor.agent).other_actions():
+        return lambda _tell: api.Switched("", "", "")
+    replicas = (peer for peer in candidates if peer.role == UNPROMOTED and peer is not best and not peer.lost)
+    others = [] if request.node else [peer for peer in replicas if is_in_step(peer.instance, peer.attributes)]
+    check = dataclasses.replace(monitor, task=CHECK_SWITCHOVER, interval_ms=0, timeout_ms=_CHECK_S * 1000)
+
+    def ask(_tell: object) -> api.Switched:
+        peers = (best, *others)
+        answers = [executor.look(dataclasses.replace(check, meta={SUCCESSOR: peer.instance})) for peer in peers]
+        wait(answers, _CHECK_S)
+        for peer, answer in zip(peers, answers, strict=True):
+            if answer.done() and answer.result().rc is Ocf.OK:
+                return api.Switched(peer.instance, peer.node, check.name)
+        why = answers[0].result().reason if answers[0].done() else f"the servers did not answer within {_CHECK_S} s"
+        raise Refusal(f"{why}. Nothing was changed", Exit.ERROR)
+
+    return ask
+
+
+def _overrides_for(parts: Parts, order: api.Switchover, successor: Peer, until: float) -> Overrides:
+    clone, primitive = _with_roles(parts, order.resource)
+    earlier = parts.cluster_state.overrides.promoted(clone, primitive)  # no earlier request lends this one its loss
+    return earlier.switch(clone, successor.node, until).ordered(Order(primitive, "switchover", "", until))
+
+
+def _find_candidates(parts: Parts, order: api.Switchover) -> tuple[Peer | None, list[Peer]]:
+    """Return the master, and the instances that no constraint keeps from the role. Raises Refusal."""
+    clone, primitive = _with_roles(parts, order.resource)
+    peers, until = parts.peers.of(primitive), parts.now() + order.timeout_s
+    before = next((peer for peer in peers if peer.role == PROMOTED), None)
+    refused: dict[str, Refusal] = {}
+    if before is not None and not before.lost and parts.cluster.configured.unique.get(primitive):
+        asked = [peer for peer in peers if peer.role == UNPROMOTED and not peer.lost and order.node in ("", peer.node)]
+        refused = {
+            peer.instance: why
+            for peer in asked
+            if (why := _would_not_last(parts, _overrides_for(parts, order, peer, until), clone, before, peer))
+        }
+        if refused and len(refused) == len(asked):
+            if not order.accept_loss:
+                raise refused[asked[0].instance]
+            refused = {}
+    return before, [peer for peer in peers if peer.instance not in refused]
 
 
 def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, chosen: Peer) -> Refusal | None:

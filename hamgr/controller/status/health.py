@@ -32,6 +32,7 @@ from hamgr.controller.status.resource_health import of_orphan, of_resource
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import (
     AILING,
+    MISCONFIGURED,
     UNPROBED,
     UNSAFE,
     UNSTARTABLE,
@@ -140,6 +141,7 @@ def _node_of(target: str) -> str:
 
 _WARNED_OF = {
     UNSAFE: ("writes-unsafe", "may lose acknowledged writes"),
+    MISCONFIGURED: ("misconfigured", "is misconfigured"),
     UNPROBED: ("disk-unprobed", "would not fail over if its disk hung"),
     UNSTARTABLE: ("unstartable", "could not be started again, here or elsewhere"),
 }

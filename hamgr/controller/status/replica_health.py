@@ -17,6 +17,7 @@ from hamgr.controller.status.lasting import Lasting
 from hamgr.controller.status.leaves import REPLICATED, has_promoted, is_down, primitives
 from hamgr.executor.sets import (
     ALONE,
+    NOTE,
     READS,
     UNTENDED,
     WRITES,
@@ -82,6 +83,15 @@ def catching_up(doc: StatusDoc) -> Iterator[Finding]:
     if names := [name for name in alone if name not in warned]:
         text = f"no replica could take over from {some_of(names)} yet, so a failover would have to move a disk"
         yield Finding(STANDBY_WARMING, text)
+
+
+def agent_notes(doc: StatusDoc) -> Iterator[Finding]:
+    """Yield a notice for each running instance whose agent has left a note."""
+    attributes = {node.name: node.attributes for node in doc.nodes}
+    for leaf in doc.leaves():
+        for node in leaf.nodes:
+            if note := attributes.get(node, {}).get(f"{NOTE}{leaf.id}"):
+                yield Finding("agent-note", f"{leaf.id} on {node}: {note}", resource=leaf.id, node=node)
 
 
 def _is_alone(top: ResourceStatus, leaf: ResourceStatus, node: NodeStatus) -> bool:

@@ -22,9 +22,10 @@ from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import tending
 from hamgr_agents.replication.group import Away
-from hamgr_agents.replication.promotion import Refused, check_successor
+from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.recovery import SET_BACK
 from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.switchover import check_successor
 from hamgr_agents.replication.tending import tend_master, tend_replica
 from hamgr_agents.sql import Session
 

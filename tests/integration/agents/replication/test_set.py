@@ -24,8 +24,9 @@ from hamgr_agents.replication import drift, promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, NoPod
 from hamgr_agents.replication.gtid import Position
-from hamgr_agents.replication.promotion import Refused, StillApplying, check_successor
+from hamgr_agents.replication.promotion import Refused, StillApplying
 from hamgr_agents.replication.steps import NotYet
+from hamgr_agents.replication.switchover import check_successor
 from hamgr_agents.replication.tending import State, stop_reconnecting, tend_master
 from hamgr_agents.replication.view import HEARTBEAT_S, look, still_receives
 from hamgr_agents.sql import Login, Session

@@ -1,0 +1,94 @@
+"""Find the tables and settings of a MariaDB server that endanger durability or replication."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from hamgr_agents.sql import Session, is_silence
+
+_EVERY_S = 20.0
+_AFTER_ERROR_S = 600.0  # a server with very many tables does not answer within the limit below
+_NAMED = 5
+_BRIEFLY = "/*M!100102 SET STATEMENT max_statement_time = 0.5, lock_wait_timeout = 0 FOR */"
+_USER_SCHEMAS = "table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')"
+_TABLES = (
+    f"{_BRIEFLY} SELECT CONCAT(table_schema, '.', table_name), engine FROM information_schema.tables "
+    f"WHERE {_USER_SCHEMAS} AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')"
+)
+_KEYED = (
+    f"{_BRIEFLY} SELECT DISTINCT CONCAT(table_schema, '.', table_name) FROM information_schema.statistics "
+    f"WHERE {_USER_SCHEMAS} AND non_unique = 0"
+)
+_NOT_CRASH_SAFE = ("MyISAM", "CSV", "ARCHIVE")
+_NOT_TRANSACTIONAL = (*_NOT_CRASH_SAFE, "Aria", "MEMORY")
+_REQUIRED = {"binlog_format": "ROW", "gtid_strict_mode": "ON", "slave_exec_mode": "STRICT"}
+
+
+@dataclass(frozen=True, slots=True)
+class Findings:
+    """risks: how acknowledged writes can be lost. notes: what else the operator should know."""
+
+    risks: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+class TableAudit:
+    """Caches the findings for each instance, because listing all tables is too costly for every monitor."""
+
+    def __init__(self) -> None:
+        self._known: dict[str, tuple[float, Findings]] = {}
+
+    def check(self, instance: str, now: float, session: Session | None, *, replicated: bool) -> Findings:
+        """Return the findings, refreshed if they are due and there is a session. Raises if that is silent."""
+        import pymysql
+
+        due, found = self._known.setdefault(instance, (now + _EVERY_S / 4, Findings()))  # not during a failover
+        if now < due or session is None:
+            return found
+        self._known[instance] = now + _AFTER_ERROR_S, found
+        try:
+            found = audit_tables(session, replicated=replicated)
+        except pymysql.MySQLError as error:
+            if is_silence(error):
+                raise
+        else:
+            self._known[instance] = now + _EVERY_S, found
+        return found
+
+
+def audit_tables(session: Session, *, replicated: bool) -> Findings:
+    """Return the findings about the tables that the account can see."""
+    engines = {str(name): str(engine) for name, engine in sorted(session.rows(_TABLES)) if engine}
+    unsafe_engines = _NOT_TRANSACTIONAL if replicated else _NOT_CRASH_SAFE
+    risks, notes = [], []
+    if unsafe := [f"{name} ({engine})" for name, engine in engines.items() if engine in unsafe_engines]:
+        effect = "lose rows and stop replication" if replicated else "lose rows"
+        risks.append(f"a crash can {effect} in {_list(unsafe)}: use ALTER TABLE ... ENGINE=InnoDB")
+    if replicated and (keyless := sorted(engines.keys() - {name for (name,) in session.rows(_KEYED)})):
+        notes.append(f"replicas can fall far behind on updates to {_list(keyless)}: add a primary key")
+    if replicated and (filters := why_binlog_is_incomplete(session)):
+        risks.append(filters)
+    return Findings(tuple(risks), tuple(notes))
+
+
+def audit_replication_settings(session: Session) -> Iterator[str]:
+    """Yield each setting by which the servers of a set can come to differ unnoticed."""
+    query = " UNION ALL ".join(f"SELECT '{name}', CAST(@@global.{name} AS CHAR)" for name in _REQUIRED)
+    for name, value in session.rows(query):  # SHOW VARIABLES can wait for a commit
+        if value != _REQUIRED[name]:
+            yield f"{name} is {value}, so replicas can differ unnoticed: SET GLOBAL {name} = {_REQUIRED[name]}"
+
+
+def why_binlog_is_incomplete(session: Session) -> str:
+    """Return the filters that keep rows out of the binary log, with the remedy, or an empty string."""
+    (status,) = session.named("SHOW BINLOG STATUS")
+    names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
+    filters = " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
+    why = "replicas would never get those rows, and a failover would lose them"
+    return f"take {filters} out of the server's configuration, since {why}" if filters else ""
+
+
+def _list(tables: Sequence[str]) -> str:
+    more = f" and {len(tables) - _NAMED} more" if len(tables) > _NAMED else ""
+    return f"table{'s' if len(tables) > 1 else ''} {', '.join(tables[:_NAMED])}{more}"

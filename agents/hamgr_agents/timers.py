@@ -1,0 +1,52 @@
+"""Measure for how long a condition has held across monitors."""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass, field
+
+from hamgr_agents.monitoring import UNWATCHED_S
+
+
+@dataclass
+class Since:
+    """For how long something is so, by our own clock."""
+
+    _began: dict[str, float] = field(default_factory=dict)
+    _ended: dict[str, float] = field(default_factory=dict)
+    _asked: dict[str, float] = field(default_factory=dict)
+    _lately: dict[str, tuple[str, float]] = field(default_factory=dict)
+    _guard: threading.Lock = field(default_factory=threading.Lock)
+
+    def lately(self, what: str, found: str, within_s: float) -> str:
+        """What is found now, or else was last within that time; empty: nothing."""
+        with self._guard:
+            now = time.monotonic()
+            self._lately = {key: (text, until) for key, (text, until) in self._lately.items() if until > now}
+            if found:
+                self._lately[what] = found, now + within_s
+            return self._lately.get(what, ("", now))[0]
+
+    def unchanged(self, what: str, value: str) -> float:
+        """Seconds since it was first seen to have this value; 0 without one."""
+        if self.lately(what, "", UNWATCHED_S) != value:
+            self(what, False)
+        self.lately(what, value, UNWATCHED_S)
+        return self(what, bool(value))
+
+    def __call__(self, what: str, so: bool, pause_s: float = 0.0) -> float:
+        """Seconds since it began; 0 when it is not so, or only just. pause_s: what is so again within that time was so
+        all along."""
+        with self._guard:
+            now = time.monotonic()
+            for unwatched in [key for key, at in self._asked.items() if now - at > UNWATCHED_S]:
+                for times in (self._asked, self._began, self._ended):
+                    times.pop(unwatched, None)
+            self._asked[what] = now
+            if so:
+                self._ended.pop(what, None)
+                return now - self._began.setdefault(what, now)
+            if what in self._began and now - self._ended.setdefault(what, now) >= pause_s:
+                del self._began[what], self._ended[what]
+            return 0.0
