@@ -16,6 +16,7 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext
@@ -28,11 +29,13 @@ from hamgr_agents.audit import TableAudit
 from hamgr_agents.durability import SETTINGS, risks
 from hamgr_agents.monitoring import Answer, sick_disk
 from hamgr_agents.observation import access
+from hamgr_agents.passwords import PasswordSource, find_password
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
 from hamgr_agents.sql import (
     LOCK_WAIT_TIMEOUT,
     STARVING,
+    TIME_MS,
     TOO_MANY_CONNECTIONS,
     UNACKNOWLEDGED,
     AtWork,
@@ -122,7 +125,7 @@ _NO_LONG_LOCKS = "SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 
 _WRITE = "REPLACE INTO hamgr.probe VALUES (1, CURRENT_TIMESTAMP(3))"
 _WAITS = (
     f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED}), "
-    f"(SELECT MAX(time_ms) FROM information_schema.processlist WHERE info = '{_WRITE}')"
+    f"(SELECT MAX({TIME_MS}) FROM information_schema.processlist WHERE info = '{_WRITE}')"
 )
 _PREPARE = (
     "CREATE DATABASE IF NOT EXISTS hamgr",
@@ -145,8 +148,8 @@ class MariaDbAgent(PodAgent):
         shortdesc="Runs one MariaDB server in a pod and asks it in SQL",
         longdesc=(
             "A pod as the pod agent runs it, that is started when it answers a query and monitored by queries.\n"
-            "The password is read from the Secret that the template names for MARIADB_ROOT_PASSWORD or "
-            "MYSQL_ROOT_PASSWORD, unless secret and secret_key name another."
+            "The password is the template's MARIADB_ROOT_PASSWORD or MYSQL_ROOT_PASSWORD (a value, a secretKeyRef, "
+            "envFrom, or NAME_FILE in a mounted Secret), unless secret and secret_key name another."
         ),
         parameters=(*PARAMETERS, *SQL_PARAMETERS, _READY_BY, _CHECK_DURABILITY),
         actions=ACTIONS,
@@ -191,6 +194,34 @@ class MariaDbAgent(PodAgent):
             found += risks(pod, *session.rows(SETTINGS)[0])
             found += self._table_audit.check(ctx.name, ctx.clock(), session, replicated=False).risks
         return {f"{UNSAFE}{ctx.name}": "; ".join(found) or None}
+
+    def serving_port(self, ctx: ActionContext) -> int:
+        return port_of(ctx)
+
+    def is_busy(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Return whether all connections are taken. hamgr may still get the one that is reserved for administrators."""
+        import pymysql
+
+        try:
+            with Session(replace(self._some_login(ctx, pod)[0], bound_s=_TURN_S)) as session:
+                connected = int(session.rows("SHOW STATUS LIKE 'Threads_connected'")[0][1])
+                return connected >= int(session.one("SELECT @@max_connections"))
+        except (pymysql.MySQLError, OSError) as error:
+            return code_of(error) == TOO_MANY_CONNECTIONS
+
+    def request_shutdown(self, ctx: ActionContext, pod: Obj, deleted_s: float) -> None:
+        """Shut down a server that still accepts logins: mysqld_safe as process 1 does not pass SIGTERM on."""
+        import pymysql
+
+        has_hook = any((each.get("lifecycle") or {}).get("preStop") for each in pod["spec"]["containers"])
+        if has_hook or not address_of(pod) or not is_terminating(pod) or self._patience.hung(ctx):
+            return
+        login = replace(self._some_login(ctx, pod)[0], bound_s=_TURN_S)
+        with suppress(pymysql.MySQLError, OSError), Session(login, access(ctx).kube.admit) as session:
+            # The address may have passed to another pod. That has another host name, or has started since.
+            is_named = session.one("SELECT @@hostname") == (pod["spec"].get("hostname") or name_of(pod))
+            if is_named and int(session.rows("SHOW STATUS LIKE 'Uptime'")[0][1]) > deleted_s:
+                session.shut_down()
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
         return ctx.text("ready_by") == "sql"
@@ -294,11 +325,19 @@ class MariaDbAgent(PodAgent):
 
     def password(self, ctx: ActionContext, pod: Obj) -> str:
         """The monitoring account's, empty when nothing names one. Raises as `secret_value`."""
-        named = (ctx.text("secret"), ctx.text("secret_key")) if ctx.text("secret") else None
-        source = named or secret_behind(pod, PASSWORD_VARIABLES)
-        if source is None:
-            return ""
-        return self.secret_value(ctx, *source)
+        source = self.password_source(ctx, pod)
+        value = self.secret_value(ctx, source.secret, source.key) if source.secret else source.literal
+        return value.rstrip("\n") if source.from_file else value
+
+    def password_source(self, ctx: ActionContext, pod: Obj) -> PasswordSource:
+        """Return where the monitoring account's password is: in the parameters, or else in the pod or template."""
+        if ctx.text("secret"):
+            return PasswordSource(ctx.text("secret"), ctx.text("secret_key"))
+        is_root = ctx.text("user") in ("", "root")
+        # For another account, a Secret that the template names comes before a literal, which is probably root's.
+        if not is_root and (named := secret_behind(pod, PASSWORD_VARIABLES)):
+            return PasswordSource(*named)
+        return find_password(pod, PASSWORD_VARIABLES, partial(self.secret_value, ctx))
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """A password. Raises KubeError, KeyError (no such key), ValueError (not base64)."""

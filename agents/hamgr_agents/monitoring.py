@@ -19,6 +19,7 @@ from hamgr.kube.objects import POD, Obj, uid_of
 from hamgr.kube.pods import Judgment, PodState, back_off_s
 from hamgr.kube.volumes import UnusableVolume, written_claims
 from hamgr_agents.observation import access, volume_behind
+from hamgr_agents.pods.progress import startup_probe_s
 
 _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""
@@ -64,6 +65,7 @@ class _Trouble:
     hangs: bool = False
     back_off_s: float = 0.0
     given_up: bool = False
+    startup_s: float = 0.0  # what the startupProbe of a restarted container allows
 
 
 class Patience:
@@ -142,7 +144,7 @@ class Patience:
             known = self._troubles.get(key)
             if known is None or known.uid != uid or now - known.seen_at > ctx.interval_ms / 1000 + UNWATCHED_S:
                 known = _Trouble(uid, now, now)
-            known = replace(known, seen_at=now)
+            known = replace(known, seen_at=now, startup_s=max(known.startup_s, startup_probe_s(pod)))
             if judged.state is PodState.CRASHING:
                 if ctx.name not in self._crashed or now - self._crashed[ctx.name][0] >= _CRASHES_APART_S:
                     self._crashed[ctx.name] = now, ctx.node
@@ -152,6 +154,7 @@ class Patience:
         if known.given_up:
             return ActionResult(Ocf.ERR_GENERIC, answer.trouble)
         grace += known.back_off_s  # also when it is over: the application has just been started again
+        grace += known.startup_s
         lasted = now - known.since
         if judged.state not in (PodState.READY, PodState.CUT_OFF):  # by a report that may be from before an outage
             lasted = max(

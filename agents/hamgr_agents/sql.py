@@ -27,6 +27,8 @@ _QUOTES_A_VALUE = (1064, 1300, 1366, 1470, 1525)  # errors of syntax, character 
 
 LOCK_WAIT_TIMEOUT = 1205
 TOO_MANY_CONNECTIONS = 1040
+TIME_MS = "/*M! time_ms + 0 * */ 1000 * time"
+"""The age of a session's statement. Only MariaDB has the column time_ms, and only MariaDB runs that comment."""
 STARVING = "(SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for someone to free space')"
 """How many sessions of a server wait for space on its disk. It looks for some once a minute."""
 UNACKNOWLEDGED = "information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"
@@ -225,6 +227,19 @@ class Session:
             self._admit(f"SQL to {self.login.host}", self.login.bound_s)
         self.rows(statement, *values)
 
+    def shut_down(self) -> None:
+        """Shut the server down cleanly. Servers from before the statement SHUTDOWN get the protocol's command."""
+        import pymysql
+        from pymysql.constants import COMMAND, ER
+
+        try:
+            self.run("SHUTDOWN")
+        except pymysql.ProgrammingError as error:
+            if code_of(error) != ER.PARSE_ERROR:
+                raise
+            self._connection._execute_command(COMMAND.COM_SHUTDOWN, b"\0")
+            self._connection._read_packet()
+
     @contextlib.contextmanager
     def any_bytes(self) -> Iterator[None]:
         """For answers that need not be UTF-8: each byte is one character."""
@@ -333,7 +348,7 @@ def _holder_busy_s(session: Session) -> float:
     import pymysql
 
     try:
-        asked = "SELECT MAX(time_ms) FROM information_schema.processlist WHERE id = IS_USED_LOCK(%s)"
+        asked = f"SELECT MAX({TIME_MS}) FROM information_schema.processlist WHERE id = IS_USED_LOCK(%s)"
         return float(session.one(asked, _SESSION) or 0) / 1000
     except (pymysql.MySQLError, OSError):
         return math.inf

@@ -91,6 +91,7 @@ _ASK_NODE_S = 0.1  # how often a node is asked for its unmount: its answer cause
 _ASK_USER_S = 0.5  # how often a foreign pod is looked for, which may run for hours
 _ASK_DRIVER_S = 1.0  # how often a detach, which may take a minute, is looked at: its end causes an event
 _SLOW = 1 / 6  # of a stop's timeout: about a detach that is faster nobody is asked, or told
+_ATTACH_LIMIT_S = 1200.0  # what the most patient attacher, that of Azure, allows
 _HANGS = 5  # times that timeout
 
 
@@ -374,7 +375,11 @@ class VolumeAgent(Agent):
             _retry(ctx, here)
         asked_for.add(volume)
         said = here.attach_error if here else ""
-        return f"driver {volume.driver} has not attached {volume.pv} to {ctx.node} yet{_said(said)}"
+        why = f"driver {volume.driver} has not attached {volume.pv} to {ctx.node} yet{_said(said)}"
+        # An attacher reports its own timeout as an error and calls again, while the storage goes on.
+        if here is not None and not here.leaving and (not said or "DeadlineExceeded" in said):
+            ctx.in_progress(why, _ATTACH_LIMIT_S)
+        return why
 
     def _refuse(
         self, ctx: ActionContext, volume: Volume, here: Attachment | None, why: str, *, foreign: bool

@@ -114,7 +114,9 @@ class ActionContext:
     kernel since that was first asked. ``host(node)``: what is wrong with the machine's kubelet and disks. ``options``
     are the cluster's settings for agents. ``held_up(why)`` says that the action waits for something that neither
     another node nor a fence would change, ``held_up("")`` that it does no more: running out of time for that is no
-    failure.
+    failure. ``in_progress(what, limit_s)`` says that a start's work is going on: unless the operator has set the
+    timeout, it counts from the last such call, up to ``limit_s`` from the beginning. When ``deadline`` passes, raise
+    `ActionTimeout` as usual: the action is then called again.
 
     ``instance`` has a number in a globally-unique clone alone (`number`). There ``peers`` are all its instances, this
     one included, as they were on record when the action began, and ``record`` is what they have in etcd together.
@@ -145,6 +147,7 @@ class ActionContext:
     peers: tuple[Peer, ...] = ()
     peers_of: Callable[[str], tuple[Peer, ...]] = _no_peers
     record: SharedRecord = field(default_factory=NoRecord)
+    in_progress: Callable[[str, float], None] = lambda _what, _limit_s: None
 
     @property
     def number(self) -> int | None:

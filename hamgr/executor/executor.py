@@ -120,6 +120,9 @@ class _Run:
     before_at: float = 0.0  # as in `OpResult`
     cancelled: threading.Event = field(default_factory=threading.Event)
     holdups: _Holdups = field(default_factory=_Holdups)
+    progress: str = ""  # what `ActionContext.in_progress` said last
+    progress_until: float = 0.0  # the deadline that this has earned
+    is_slow: bool = False  # its first deadline has passed while it made progress
 
     @property
     def op(self) -> Op:
@@ -280,6 +283,11 @@ class Executor:
             found += [(recurring.op, recurring.refused) for recurring in self._recurring.values()]
         return [(op, READ.masked(why)) for op, why in found if why]
 
+    def slow_starts(self) -> list[tuple[Op, str]]:
+        """Return the starts that have outlasted their default timeout, and the work that each is waiting for."""
+        with self._wakeup:
+            return [(run.op, run.progress) for run in self._running if run.is_slow and not run.over]
+
     def poke(self, resource: str) -> None:
         """Something about this resource has changed: run its monitors now, on all nodes that have any."""
         with self._wakeup:
@@ -390,7 +398,8 @@ class Executor:
 
     def _has_room(self) -> bool:
         """What is held up takes no worker's place: one namespace without rights must not delay all others."""
-        return self._free > 0 or self._free + sum(bool(run.holdups.why) for run in self._running if not run.over) > 0
+        waiting = (run.is_slow or bool(run.holdups.why) for run in self._running if not run.over)
+        return self._free > 0 or self._free + sum(waiting) > 0
 
     def _start_thread(self, run: _Run) -> bool:
         name = f"{run.op.name}-{run.op.task}-{run.op.node}"
@@ -529,12 +538,17 @@ class Executor:
 
     def _has_time_again(self, run: _Run) -> bool:
         """Whether an action whose time is over gets the same time anew: the API server was away in between, and nothing
-        could be done then. A stop that counted as failed for that would have a healthy node fenced."""
+        could be done then. A stop that counted as failed for that would have a healthy node fenced. A start that
+        has reported progress gets more time as well."""
         with self._wakeup:
             now = self._clock()
             if run.over or run.cancelled.is_set() or run not in self._running or not self._may_act():
                 return False
             if now >= run.deadline - self._margin_s(run.op):
+                if run.progress_until > now + self._margin_s(run.op):
+                    run.deadline, run.is_slow = run.progress_until, True
+                    self._wakeup.notify_all()
+                    return True
                 cache = self._deps.cache
                 seen_s = float("inf") if cache is None or run.op.interval_ms else cache.seen_for_s(POD)
                 if seen_s >= now - run.counted_from or run.breaks >= _MOST_BREAKS:
@@ -567,6 +581,12 @@ class Executor:
                     self._wakeup.notify_all()
                 run.holdups.note(why, self._clock())
 
+        def in_progress(what: str, limit_s: float) -> None:
+            if op.may_extend:
+                with self._wakeup:
+                    run.progress = f"{what}. hamgr waits for up to {limit_s / 60:.0f} min in all"
+                    run.progress_until = min(self._clock() + op.timeout_ms / 1000, run.started_at + limit_s)
+
         in_set, deadline = number_of(op.name) is not None, run.deadline - self._margin_s(op)
         kube = around.kube.behind(unless_called_off(lambda: not cancelled())) if around.kube else None
         if kube is not None and op.interval_ms:  # a slow API server must not look like a resource that hangs
@@ -584,6 +604,7 @@ class Executor:
             cache=around.cache,
             cancelled=cancelled,
             held_up=held_up,
+            in_progress=in_progress,
             cluster=around.cluster,
             log=log.bind(resource=op.name, task=op.task, node=op.node),
             options=around.options,

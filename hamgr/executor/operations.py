@@ -27,6 +27,7 @@ class Op:
     meta: Mapping[str, str] = field(default_factory=dict)
     key: str = ""
     start_delay_ms: int = 0  # of a recurring operation: how long it waits before its first run
+    may_extend: bool = False  # the timeout is the agent's default, so `ActionContext.in_progress` extends it
 
     @property
     def name(self) -> str:

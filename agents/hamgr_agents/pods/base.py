@@ -63,6 +63,20 @@ class PodBase(Agent):
         bind(via.kube, created, ctx.node)
         return created
 
+    def serving_port(self, ctx: ActionContext) -> int | None:
+        """Return the port at which the application listens once it has started, if that is known."""
+        return ctx.integer("port")
+
+    def is_busy(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Return whether a running pod fails its readiness probe only because the application is at its capacity."""
+        del ctx, pod
+        return False
+
+    def waits_for_its_disk(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Return whether a pod that is slow to start or end hangs on its disk, for agents that can tell."""
+        del ctx, pod
+        return False
+
     def is_master(self, ctx: ActionContext) -> bool:
         """For agents of sets: whether this instance is the master on record."""
         del ctx

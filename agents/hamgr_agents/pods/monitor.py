@@ -10,7 +10,7 @@ from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.executor.sets import AILING, UNPROBED
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.objects import ANNOTATION_PARKED, POD, Obj, annotations_of, is_terminating, name_of, pod_name
-from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod
+from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod, unready_run
 from hamgr_agents.departure import why_it_may_write
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.next_start import NextStart
@@ -55,8 +55,13 @@ class PodMonitor(PodBase):
         if not ctx.interval_ms and self._has_come_alive_outdated(ctx, pod):
             why = f"pod {name_of(pod)} was parked by an earlier definition, and Kubernetes has started it"
             return ActionResult(Ocf.ERR_GENERIC, why)
+        is_busy = judged.state is PodState.UNREADY and bool(unready_run(pod)) and self.is_busy(ctx, pod)
+        overload = f"{judged.why}, because it has no connection left" if is_busy else ""
+        if is_busy:
+            judged = replace(judged, state=PodState.READY)
         is_up = judged.state in (PodState.READY, PodState.CUT_OFF)
         answer = self.ask(ctx, pod) if is_up else Answer()
+        answer = replace(answer, degraded=answer.degraded or overload)
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None

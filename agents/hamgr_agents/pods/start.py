@@ -64,8 +64,10 @@ from hamgr_agents.observation import (
 from hamgr_agents.parking import standby_in_the_way
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere
 from hamgr_agents.pods.base import PodBase, is_outdated_parked_pod, wait_for_kubelet
+from hamgr_agents.pods.progress import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
 
+_PROGRESS_CHECK_S = 10.0
 _ROOM_WITHIN_S = 10.0
 _ROOM_S = 0.2  # between two looks at a standby that is on its way out
 _ASK_AGAIN_S = 0.2  # an application that is starting
@@ -117,6 +119,10 @@ _CLAIM_LOCKS = ClaimLocks()  # of all agents that make pods
 
 class PodStart(PodBase):
     """The actions `start` and `may-start`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._next_progress_check: dict[str, float] = {}
 
     def start(self, ctx: ActionContext) -> ActionResult:
         """OK once the pod on this node is ready: a new one, the one that was parked there, or one that runs."""
@@ -303,7 +309,23 @@ class PodStart(PodBase):
         del ctx
         return False
 
+    def _report_slow_start(self, ctx: ActionContext, pod: Obj) -> None:
+        """Ask for more time while a running pod is initializing its data, or is within its startupProbe."""
+        now = ctx.clock()
+        if ctx.left_s() > ctx.timeout_s / 2 or self.waits_for_its_disk(ctx, pod):
+            return
+        if now < self._next_progress_check.get(ctx.name, now):  # servers block a host that keeps hanging up
+            return
+        self._next_progress_check[ctx.name] = now + min(ctx.timeout_s / 12, _PROGRESS_CHECK_S)
+        probe_s = startup_probe_s(pod)
+        if work := find_initialization(pod, self.serving_port(ctx)):
+            ctx.in_progress(work, max(INITIALIZATION_LIMIT_S, probe_s))
+        elif probe_s:
+            ctx.in_progress(f"pod {name_of(pod)} has not passed its startupProbe yet", probe_s + ctx.timeout_s)
+
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
+        if judged.state in (PodState.UNREADY, PodState.READY):  # without a readiness probe it is ready at once
+            self._report_slow_start(ctx, pod)
         if judged.state is PodState.UNREADY and self.goes_by_answer(ctx) and (run := unready_run(pod)):
             if not self.ask(ctx, pod).is_well:  # whatever it has to say is for the probe to judge
                 return Due(judged.why, _ASK_AGAIN_S)

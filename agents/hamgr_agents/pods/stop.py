@@ -59,6 +59,7 @@ class PodStop(PodBase):
 
         in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
         told_at: dict[str, float] = {}  # by UID: since when it is known to be deleted
+        grace_ends: dict[str, float] = {}  # by UID, of a pod that got the grace period it asks for
         killed_at: dict[str, float] = {}  # by UID, of a pod that is stuck
 
         def hangs(pod: Obj) -> bool:
@@ -84,9 +85,12 @@ class PodStop(PodBase):
                 grace_s = int(min(self.grace_s(ctx, pod), _longest_grace_s(ctx)))
                 if not is_terminating(pod) or grace_s < min(grace_of(pod), deletion_grace_of(pod)):
                     delete_gracefully(access(ctx).kube, pod, grace_s)
+                    if has_run(pod) and grace_s == grace_of(pod) >= _KILLED_S:
+                        grace_ends.setdefault(uid_of(pod), ctx.clock() + grace_s)
                     if grace_s < grace_of(pod) and not is_terminating(pod):  # a kubelet may keep to the first grace
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
-                told_at.setdefault(uid_of(pod), ctx.clock())
+                if (deleted_s := ctx.clock() - told_at.setdefault(uid_of(pod), ctx.clock())) >= _SLOW_S:
+                    self.request_shutdown(ctx, pod, deleted_s)
                 why = f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
                 why += "" if has_run(pod) else ", as it does not while it pulls an image for it"
                 is_excused = may_be_late(ctx, pod)
@@ -97,6 +101,9 @@ class PodStop(PodBase):
 
         result = settle(ctx, step, self._pod_watch(ctx))
         self._patience.forget(ctx)  # not before: a stop that the API server refuses begins anew
+        if result.rc is Ocf.OK and not result.reason and any(ctx.clock() >= at for at in grace_ends.values()):
+            why = f"pod {name} used its whole grace period and was probably killed: does process 1 ignore SIGTERM?"
+            return replace(result, reason=why)
         return result
 
     def grace_s(self, ctx: ActionContext, pod: Obj) -> int:
@@ -105,10 +112,8 @@ class PodStop(PodBase):
         del ctx
         return grace_of(pod)
 
-    def waits_for_its_disk(self, ctx: ActionContext, pod: Obj) -> bool:
-        """Of a pod that is slow to end, for agents that know when a disk counts as hung."""
-        del ctx, pod
-        return False
+    def request_shutdown(self, ctx: ActionContext, pod: Obj, deleted_s: float) -> None:
+        """Ask the application itself to end, in case SIGTERM has not reached it. deleted_s: since the deletion."""
 
     def _why_no_end(self, ctx: ActionContext, pod: Obj, hangs: bool) -> str:
         """Why it is no use to wait for a pod's end: the stop fails then, and its node is fenced. Empty: it may come."""

@@ -52,7 +52,8 @@ if [ -n "$asked" ]; then
     exit 0
 fi
 MYSQL_PWD=$(password admin)
-export MYSQL_PWD="${MYSQL_PWD%.}"
+export MYSQL_PWD="${HAMGR_ADMIN_PASSWORD:-${MYSQL_PWD%.}}" # the former where the template has a literal
+[ -z "${HAMGR_TRIM:-}" ] || MYSQL_PWD=$(printf %s "$MYSQL_PWD") # as the image reads a *_PASSWORD_FILE
 set -- --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER"
 writers() { mariadb "$@" --batch --skip-column-names --execute='SELECT @@gtid_binlog_state'; }
 writers "$@"

@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import dropwhile
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -41,16 +41,18 @@ _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """An account of the server, and the Secret and key that have its password; without one it has none."""
+    """An account of the server, and where its password is, as in `PasswordSource`."""
 
     user: str
     secret: str = ""
     key: str = ""
+    literal: str = field(default="", repr=False)
+    from_file: bool = False
 
     def variable(self, name: str) -> Obj:
         """An environment variable with the password."""
         if not self.secret:
-            return {"name": name, "value": ""}
+            return {"name": name, "value": self.literal}
         return {"name": name, "valueFrom": {"secretKeyRef": {"name": self.secret, "key": self.key}}}
 
 
@@ -84,6 +86,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     made = copy.deepcopy(dict(template))
     spec = made["spec"]
     main = _container(spec, server.container)
+    _refuse_bitnami(main)
     data, _ = _data(spec, main)
     _refuse_init_file(main)
     arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
@@ -121,7 +124,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             server.replica.variable("HAMGR_KEY"),
         ],
     }
-    donor = {
+    donor: Obj = {
         **common,
         "name": DONOR,
         "command": ["sh", "-c", _script("donor.sh")],
@@ -132,6 +135,10 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             {"name": "HAMGR_PASSWORDS", "value": _PASSWORDS},
         ],
     }
+    if server.admin.literal:
+        donor["env"].append(server.admin.variable("HAMGR_ADMIN_PASSWORD"))
+    if server.admin.from_file:
+        donor["env"].append({"name": "HAMGR_TRIM", "value": "1"})
     _mount_passwords(spec, donor, server)
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
@@ -169,6 +176,14 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
     """Arguments of a server whose certificates are in this folder."""
     files = {"ssl-ca": "ca.crt", "ssl-cert": "tls.crt", "ssl-key": "tls.key"}
     return tuple(f"--{name}={folder}/{file}" for name, file in files.items())
+
+
+def _refuse_bitnami(main: Obj) -> None:
+    if re.search(r"(^|/)bitnami\w*/mariadb", str(main.get("image"))) and not main.get("command"):
+        raise TemplateError(
+            f"image {main['image']} cannot be replicated, because it takes no server arguments and has no socat: "
+            "use the official image mariadb"
+        )
 
 
 def _refuse_init_file(main: Obj) -> None:

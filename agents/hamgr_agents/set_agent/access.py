@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from math import inf
 
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.sets import STOPPED
@@ -36,6 +37,7 @@ class SetAccess(MariaDbAgent):
     def __init__(self) -> None:
         super().__init__()
         self._guard = threading.Lock()
+        self._absent_keys: dict[tuple[str, str, str], float] = {}  # until when they are not looked for again
         self._passwords: dict[tuple[str, str, str], Cached] = {}
 
     def _is_up(self, ctx: ActionContext, number: int) -> bool:
@@ -129,8 +131,15 @@ class SetAccess(MariaDbAgent):
         if known is not None and (known.until > ctx.clock() or is_blind(ctx)):
             return known.value
         asking = ctx if known is None else replace(ctx, kube=access(ctx).kube.within(_SECRET_AGAIN_S))
+        if self._absent_keys.get(where, -inf) > ctx.clock() or (where in self._absent_keys and is_blind(ctx)):
+            raise KeyError(f"Secret {where[0]}/{secret} has no key {key}")
         try:
             value = super().secret_value(asking, secret, key)
+            self._absent_keys.pop(where, None)
+        except KeyError:  # usual with envFrom, where each Secret is tried
+            if known is None:
+                self._absent_keys[where] = ctx.clock() + _SECRET_S
+            raise
         except Unavailable:
             if known is None:
                 raise

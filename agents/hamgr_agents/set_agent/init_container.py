@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
+
 from hamgr.kube.objects import Obj
 from hamgr_agents.replication.instance_pod import PREPARE, REPLACED
 
@@ -22,6 +24,21 @@ def preparation_run(pod: Obj) -> object:
     """What tells its present run from others; None: it does not run."""
     found = (pod.get("status") or {}).get("initContainerStatuses") or []
     return next(((each.get("state") or {}).get("running") or None for each in found if each["name"] == PREPARE), None)
+
+
+def finished_preparation(pod: Obj) -> tuple[float, float] | None:
+    """Return how many seconds the preparation took and how many ago it succeeded, or None if it has not."""
+    for status in (pod.get("status") or {}).get("initContainerStatuses") or []:
+        ended = (status.get("state") or {}).get("terminated") or {}
+        if (
+            status["name"] == PREPARE
+            and ended.get("exitCode") == 0
+            and ended.get("startedAt")
+            and ended.get("finishedAt")
+        ):
+            began, finished = (datetime.fromisoformat(ended[key]) for key in ("startedAt", "finishedAt"))
+            return (finished - began).total_seconds(), max((datetime.now(UTC) - finished).total_seconds(), 0.0)
+    return None
 
 
 def replaced_by(pod: Obj) -> str:

@@ -13,9 +13,10 @@ from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, Obj, annotations_of, name_of, uid_of
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
 from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
-from hamgr_agents.mariadb import PASSWORD_VARIABLES, port_of
+from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
-from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere, secret_behind
+from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere
+from hamgr_agents.pods.progress import startup_probe_s
 from hamgr_agents.replication.gtid import new_mark
 from hamgr_agents.replication.instance_pod import (
     EMPTY,
@@ -32,6 +33,7 @@ from hamgr_agents.replication.sidecar import copy_progress
 from hamgr_agents.set_agent.access import Cached, SetAccess
 from hamgr_agents.set_agent.attributes import SCORE_NEVER, instance_attributes
 from hamgr_agents.set_agent.init_container import (
+    finished_preparation,
     is_preparing,
     preparation_exit_code,
     preparation_run,
@@ -116,10 +118,9 @@ class InstanceStart(SetAccess):
             record, number = from_json(ctx.record.read()), ctx.number or 0
         except ValueError as error:
             raise TemplateNotThere(str(error)) from error
-        named = (ctx.text("secret"), ctx.text("secret_key")) if ctx.text("secret") else None
-        admin = named or secret_behind(template, PASSWORD_VARIABLES) or ("", "")
+        admin = self.password_source(ctx, template)
         server = Server(
-            admin=Account(ctx.text("user"), *admin),
+            admin=Account(ctx.text("user"), admin.secret, admin.key, admin.literal, admin.from_file),
             replica=Account(replica_user_of(ctx), ctx.text("replica_secret"), ctx.text("replica_secret_key")),
             port=port_of(ctx),
             copy_port=copy_port_of(ctx),
@@ -202,6 +203,9 @@ class InstanceStart(SetAccess):
             running = preparation_run(pod)
             if uid != uid_of(pod) or running not in (None, run):  # it runs again when the pod's sandbox is made anew
                 first = last = now
+                if running is None and (ended := finished_preparation(pod)) is not None:  # under an earlier leader
+                    took_s, ago_s = ended
+                    first, last = now - ago_s - took_s, now - ago_s
             if running is not None:
                 run, last = running, now
             self._preparations[ctx.instance] = uid_of(pod), run, first, last
@@ -225,7 +229,7 @@ class InstanceStart(SetAccess):
         if judge_pod(pod).state not in _COMES_UP:
             return False
         first, last = self._prepared(ctx, pod)
-        return is_preparing(pod) or (last - first >= _COPY_S and ctx.clock() - last < _START_S)
+        return is_preparing(pod) or (last - first >= _COPY_S and ctx.clock() - last < _START_S + startup_probe_s(pod))
 
 
 def _has_lost_all_disks(ctx: ActionContext, record: SetRecord) -> bool:

@@ -20,7 +20,13 @@ from hamgr.controller.fencing.containment import find_failures
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
-from hamgr.controller.transition.last_start import STARTS, as_started, started_with, timeout_ms
+from hamgr.controller.transition.last_start import (
+    STARTS,
+    as_started,
+    has_default_start_timeout,
+    started_with,
+    timeout_ms,
+)
 from hamgr.controller.transition.notify_facts import notify_facts
 from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.run import TransitionRun, concluded
@@ -148,6 +154,7 @@ class TransitionActions:
                 **self._of_clone(run, action),
             },
             key=key,
+            may_extend=has_default_start_timeout(self._cluster.configured, action, self._agents),
             start_delay_ms=parse_ms(action.meta.get("start-delay")) if action.interval_ms else 0,
         )
         if record is not None:

@@ -29,7 +29,7 @@ from hamgr.controller.status.lasting import Lasting, Patience
 from hamgr.controller.status.leaves import needing_reasons
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.progress import held_back, progress
-from hamgr.controller.status.replica_health import catching_up
+from hamgr.controller.status.replica_health import agent_notes, catching_up
 from hamgr.controller.status.resource_health import warming
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import FenceRecord, Outcome
@@ -240,7 +240,10 @@ class Reporter:
         hindrances = [*self._sight()] or self._held_up()
         found = self._patience.settle((*assess(document, insight), *hindrances), self._clock())
         document = document.with_findings((*found, *document.findings))
-        return replace(document, notices=(*warming(document, insight), *catching_up(document), *document.notices))
+        return replace(
+            document,
+            notices=(*warming(document, insight), *catching_up(document), *agent_notes(document), *document.notices),
+        )
 
     def _quickly_said(self) -> StatusDoc:
         token = self._leadership.token
@@ -284,6 +287,9 @@ class Reporter:
         for op, why in sorted(self._executor.held_up(), key=lambda held: held[0].identity):
             text = f"{op.task} of {op.name} on {op.node} is held up: {why}. It is tried again, and counts as no failure"
             found.append(Lasting(Finding("held-up", text, resource=op.name, node=op.node), _BLINK_S))
+        for op, why in sorted(self._executor.slow_starts(), key=lambda slow: slow[0].identity):
+            text = f"start of {op.name} on {op.node} is taking longer than {op.timeout_ms / 1000:g} s: {why}"
+            found.append(Lasting(Finding("slow-start", text, resource=op.name, node=op.node), _BLINK_S))
         return found
 
     def _node(self, node: str) -> NodeStatus:

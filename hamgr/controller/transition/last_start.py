@@ -89,6 +89,17 @@ def timeout_ms(configured: Configured, action: GraphAction, started: Started | N
     return max([action.timeout_ms or _DEFAULT_TIMEOUT_MS, *(round(seconds * 1000) for seconds in advised)])
 
 
+def has_default_start_timeout(configured: Configured, action: GraphAction, agents: Agents) -> bool:
+    """Return whether this is a start whose timeout the cluster file reader has filled in from the agent's metadata.
+    The reader writes that in milliseconds, and keeps an operator's value as it was typed."""
+    primitive = configured.primitives.get(action.resource)
+    if action.task != "start" or primitive is None or (runner := _runner(primitive.agent, agents)) is None:
+        return False
+    advised = {round(each.timeout_s * 1000) for each in runner.metadata.actions if each.name == "start"}
+    written = {op.attributes.get("timeout") for op in primitive.ops if op.name == "start"}
+    return action.timeout_ms in advised and written == {f"{action.timeout_ms}ms"}
+
+
 def is_findable(configured: Configured, entry: ResourceHistory, agents: Agents) -> bool:
     """Whether a probe, which goes by the configuration, looks for the instance that is on record.
 

@@ -29,7 +29,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Barred
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.host import DiskView, HostView
-from hamgr.kube.objects import POD, SECRET, uid_of
+from hamgr.kube.objects import ANNOTATION_ANSWERED, POD, SECRET, uid_of
 from hamgr.kube.pods import is_ready
 
 Context = Callable[..., ActionContext]
@@ -545,3 +545,29 @@ def test_the_monitors_leave_no_connections_behind(
     for _ in range(20):
         assert agent.perform("monitor", ctx).rc is Ocf.OK
     wait_until(lambda: len(server.sql("SHOW PROCESSLIST")) <= 2)
+
+
+def test_a_lasting_global_read_lock_is_reported(context, params, server, monkeypatch):
+    monkeypatch.setattr("hamgr_agents.mariadb._LOCKED_S", 0.5)
+    agent, ctx, _ = monitored(context, params | {"sql_timeout": "5s"})
+    with Session(Login("127.0.0.1", server.port, "root", "secret")) as backup:
+        backup.run("FLUSH TABLES WITH READ LOCK")
+        assert agent.perform("monitor", ctx).rc is Ocf.OK
+        result = agent.perform("monitor", ctx)
+        assert (result.rc, "has taken no writes" in result.reason) == (Ocf.DEGRADED, True)
+    assert agent.perform("monitor", ctx).rc is Ocf.OK
+
+
+def test_a_pod_that_is_unready_for_lack_of_connections_is_not_failed(world, context, params, server):
+    world.script.unready.add("db-n1")
+    agent, ctx, now = monitored(context, params | {"ready_by": "sql", "sql_timeout": "5s"})
+    world.kube.patch_merge(POD.path("db-n1", "default"), {"metadata": {"annotations": {ANNOTATION_ANSWERED: None}}})
+    wait_until(lambda: "is not ready" in agent.perform("monitor", ctx).reason)
+    server.sql("SET GLOBAL max_connections = 10")
+    with contextlib.ExitStack() as pool:
+        with contextlib.suppress(pymysql.OperationalError):
+            for _ in range(11):
+                pool.enter_context(Session(Login("127.0.0.1", server.port, "root", "secret")))
+        now[0] += 200
+        result = agent.perform("monitor", ctx)
+    assert (result.rc, "no connection left" in result.reason) == (Ocf.DEGRADED, True)

@@ -327,7 +327,7 @@ def test_an_error_that_is_seen_twice_with_hours_or_another_leader_between_has_no
 ) -> None:
     """A replica's data were replaced for one that it had had for a moment."""
     registry, now = Registry(), [0.0]
-    monkeypatch.setattr("hamgr_agents.replication.tending.time", SimpleNamespace(monotonic=lambda: now[0]))
+    monkeypatch.setattr("hamgr_agents.timers.time", SimpleNamespace(monotonic=lambda: now[0]))
 
     def lasts_s(after_s: float) -> float:
         now[0] += after_s

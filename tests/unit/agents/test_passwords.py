@@ -1,0 +1,36 @@
+"""The ways in which a template passes the root password."""
+
+from __future__ import annotations
+
+import pytest
+from hamgr_agents.passwords import PasswordSource, find_password
+
+SECRETS = {("db", "ROOT_PW"): "x", ("db", "PW"): "x"}
+VOLUMES = [
+    {"name": "plain", "secret": {"secretName": "db"}},
+    {"name": "mixed", "projected": {"sources": [{"secret": {"name": "db", "items": [{"key": "PW", "path": "a"}]}}]}},
+]
+
+
+def from_file(path, **mount):
+    return {"env": [{"name": "ROOT_PW_FILE", "value": path}], "volumeMounts": [mount]}
+
+
+@pytest.mark.parametrize(
+    ("container", "source"),
+    [
+        ({}, PasswordSource()),
+        ({"env": [{"name": "ROOT_PW", "value": "x"}]}, PasswordSource(literal="x")),
+        (
+            {"envFrom": [{"secretRef": {"name": "db"}}, {"secretRef": {"name": "other"}}]},
+            PasswordSource("db", "ROOT_PW"),
+        ),
+        ({"envFrom": [{"prefix": "ROOT_", "secretRef": {"name": "db"}}]}, PasswordSource("db", "PW")),
+        (from_file("/s/PW", name="plain", mountPath="/s/"), PasswordSource("db", "PW", from_file=True)),
+        (from_file("/pw", name="mixed", mountPath="/pw", subPath="a"), PasswordSource("db", "PW", from_file=True)),
+        (from_file("/elsewhere/PW", name="plain", mountPath="/s"), PasswordSource()),
+    ],
+)
+def test_the_source_is_found(container, source):
+    pod = {"spec": {"containers": [container], "volumes": VOLUMES}}
+    assert find_password(pod, ["ROOT_PW"], lambda *where: SECRETS[where]) == source
