@@ -1,0 +1,37 @@
+"""The shell blocks of docs/backup.md, run as written on a whole sandbox."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
+from hamgr_sandbox.examples import REPLICATED
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(900)]
+ROOT = Path(__file__).parents[2]
+
+
+def test_a_single_database_becomes_a_pair_and_is_restored_from_its_backup(tmp_path):
+    back_up, restore, make_pair = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)
+    (tmp_path / "config").symlink_to(ROOT / "config")
+    with running(SetCluster(tmp_path / "sandbox")) as stage:
+        stage.query("CREATE TABLE demo.orders (id INT PRIMARY KEY) SELECT seq AS id FROM demo.seq_1_to_100")
+        try:
+            shell(stage, make_pair)
+            stage.application = REPLICATED
+            stage.wait(stage.quiet, 2 * PATIENCE_S, stage.calm)
+            shell(stage, back_up)
+            stage.ask("DROP TABLE demo.orders", master=True)
+            shell(stage, restore)
+            stage.wait_until_alike()
+            with stage.connect_to(stage.active_pod()["status"]["podIP"], 3306) as client:
+                assert f" {client.thread_id()} (root@" in shell(stage, "hamgr switchover mariadb-set")
+            for master in (True, False):
+                assert stage.ask("SELECT COUNT(*) FROM demo.orders", master=master) == [(100,)]
+            stage.ask("CREATE TABLE demo.old (id INT) ENGINE=MyISAM", master=True)
+            stage.wait(lambda: "demo.old (MyISAM)" in str(stage.status().findings), PATIENCE_S, "the warning")
+            assert "demo.old" in str(stage.status().notices)
+        finally:
+            print(*(event.text for event in stage.events()), sep="\n")
