@@ -106,4 +106,6 @@ def is_stored_position_wrong(session: Session, before: Seen) -> bool:
             raise
         return False  # the table is being replaced, or the account may not read it; rule 1 holds all the same
     after = position(session.one("SELECT CAST(CONCAT_WS(',', @@gtid_binlog_pos, @@gtid_slave_pos) AS CHAR)"))
-    return not (after.covers(stored) and stored.covers(before.applied))
+    if after.covers(stored) and stored.covers(before.applied):
+        return False
+    return not session.rows("SHOW TABLES FROM mysql LIKE 'gtid_slave_pos_%'")  # gtid_pos_auto_engines adds tables

@@ -178,6 +178,8 @@ def _end_late_sessions(group: Group, numbers: Collection[int]) -> None:
 
 def _note_ceilings(group: Group, record: SetRecord, own: Seen) -> None:
     """Record where the master resumes, for replicas that are down: its disk may have been restored from a snapshot."""
+    if not own.read_only:
+        return
     located = each_at_once(group.locate, [number for number in {*record.disks, *record.told} if number != group.me])
     if down := [number for number, at in located.items() if group.is_gone(number) or isinstance(at, NoPod)]:
         group.update(lambda now: now.with_ceilings(down, own.kept()))
