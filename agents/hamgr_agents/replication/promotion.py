@@ -547,7 +547,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     if number in record.armed and is_blank:
         raise NotYet("its data say nothing of having followed: what it has acknowledged may be missing")
     if number in record.armed and not record.is_guess and (why := why_position_is_unreliable(record, seen)):
-        raise NotYet(why)
+        raise NotYet(seen.why_no_copy(had_filter=True) if number in record.incomplete else why)
     return _as_heard(group, record, number, seen, unapplied)
 
 
@@ -581,7 +581,7 @@ def why_not_promotable(seen: Seen, record: SetRecord, number: int) -> str:
     """Return why a replica is no complete copy of the master, or an empty string."""
     if number in record.unrelated:
         return _UNRELATED
-    if seen.replication is not None and seen.replication.broken:
+    if seen.replication is not None and seen.replication.broken and number not in record.incomplete:
         return f"its replication is broken: {seen.replication.trouble}"
     return seen.why_no_copy(had_filter=number in record.incomplete)
 

@@ -306,6 +306,7 @@ def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(datab
     told = subprocess.run(["mariadb-binlog", "--verbose", *kept], capture_output=True, text=True, check=True).stdout
     assert "###   @1=-7" in told
     stray.start()
+    made.seeds[1] = "order-1"
     made.settle()
     assert stray.ids() == made.databases[0].ids()
 

@@ -135,7 +135,7 @@ def test_what_a_replica_has_written_itself_stands_for_nothing_that_it_has_receiv
     replica = crashed_with_unapplied(made, *INSERTS)
     replica.start()
     replica.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "SET server_id = 77", "CREATE TABLE app.more (id INT)")
-    with pytest.raises(Refused):
+    with pytest.raises(steps.NotYet, match="the master's disk is awaited"):
         made.promote(1)
 
 

@@ -65,7 +65,7 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
         check_successor(made.group(0), 1)
     made.databases[0].kill()
     made.gone.add(0)
-    with pytest.raises(Refused, match="it has had a filter"):
+    with pytest.raises(NotYet, match=r"it has had a filter.*the master's disk is awaited"):
         made.promote(1)
 
 

@@ -217,6 +217,7 @@ def test_the_numbers_of_one_that_is_kept_out_do_not_count(databases: Databases) 
     made.promote(0, accepted_by="anna")
     assert all("kept out" in made.tend(number).told for number in (1, 2))
     made.copy(1, of=0)
+    made.seeds[1] = "anna"
     wait_until(lambda: made.tend(1) and made.tend(0) and not made.record.alone)
     second.sql("STOP SLAVE IO_THREAD")
     with ThreadPoolExecutor(1) as pool:
