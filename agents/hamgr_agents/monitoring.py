@@ -19,7 +19,7 @@ from hamgr.kube.objects import POD, Obj, uid_of
 from hamgr.kube.pods import Judgment, PodState, back_off_s
 from hamgr.kube.volumes import UnusableVolume, written_claims
 from hamgr_agents.observation import access, volume_behind
-from hamgr_agents.pods.progress import startup_probe_s
+from hamgr_agents.slow_start import startup_probe_s
 
 _CRASHES_APART_S = 60.0
 """What has crashed again and was recovered for that less than so long ago will hardly be cured by another recovery."""

@@ -64,8 +64,8 @@ from hamgr_agents.observation import (
 from hamgr_agents.parking import standby_in_the_way
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere
 from hamgr_agents.pods.base import PodBase, is_outdated_parked_pod, wait_for_kubelet
-from hamgr_agents.pods.progress import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
+from hamgr_agents.slow_start import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 
 _PROGRESS_CHECK_S = 10.0
 _ROOM_WITHIN_S = 10.0

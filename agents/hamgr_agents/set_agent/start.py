@@ -16,7 +16,6 @@ from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere
-from hamgr_agents.pods.progress import startup_probe_s
 from hamgr_agents.replication.gtid import new_mark
 from hamgr_agents.replication.instance_pod import (
     EMPTY,
@@ -41,6 +40,7 @@ from hamgr_agents.set_agent.init_container import (
     replaced_by,
 )
 from hamgr_agents.set_agent.parameters import copy_port_of, replica_user_of
+from hamgr_agents.slow_start import startup_probe_s
 
 _COPY_S = 3.0  # what takes longer is a copy that may take hours
 _START_S = 120.0

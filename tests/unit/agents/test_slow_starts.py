@@ -7,7 +7,7 @@ import socket
 
 import pytest
 from hamgr_agents.dummy import DummyAgent
-from hamgr_agents.pods.progress import find_initialization, startup_probe_s
+from hamgr_agents.slow_start import find_initialization, startup_probe_s
 
 from hamgr.executor.agent import ActionResult, ActionTimeout
 from hamgr.executor.executor import Executor, ExecutorDeps
