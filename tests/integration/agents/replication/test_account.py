@@ -33,7 +33,7 @@ ACCOUNT = ("keeper", "PASSWORD")
 
 def as_documented() -> list[str]:
     (block,) = re.findall(r"```\n(CREATE USER keeper.*?)```", DOCS.read_text(), re.DOTALL)
-    return [statement for statement in block.split(";") if statement.strip() and "GRANT SELECT" not in statement]  # that is optional
+    return [statement for statement in block.split(";") if statement.strip() and "GRANT SELECT" not in statement]
 
 
 @pytest.fixture
