@@ -29,6 +29,9 @@ def _check(value: Any, wanted: Any, where: str) -> None:
         return
     if origin in (Union, types.UnionType):
         _check_union(value, get_args(wanted), where)
+    elif origin is frozenset:
+        _expect(isinstance(value, frozenset), value, "a set", where)
+        _check_tuple(tuple(value), (*get_args(wanted), ...), where)
     elif origin is tuple:
         _check_tuple(value, get_args(wanted), where)
     elif origin is not None and issubclass(origin, Mapping):

@@ -93,7 +93,7 @@ def check_agents(cluster_file: ClusterFile, file: Path, programs: Programs) -> l
 
     Returns what could not be checked, as sentences. Raises CommandError with what is wrong.
     """
-    from hamgr.controller.fencing.levels import usable_devices
+    from hamgr.cluster.fence_levels import usable_devices
     from hamgr.fencer.devices.configured import check_device
 
     wrong, unchecked = [], []

@@ -21,7 +21,7 @@ from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.revisions import require_ours, stale, write
 from hamgr.cli.waiting import until_rest
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.state.foresight import Foresight
+from hamgr.planner.preview import Foresight
 from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store
 

@@ -16,7 +16,7 @@ from hamgr.store.store import Store
 
 def check_disks(cluster_file: ClusterFile, file: Path) -> None:
     """Refuse a file by which two resources would use one disk, or one could not be stopped. Raises CommandError."""
-    from hamgr.controller.disks.claims import refused_disks
+    from hamgr.cluster.claims import refused_disks
 
     if wrong := refused_disks(cluster_file.to_cib(), cluster_file.agents):
         raise CommandError(problems_in(file, wrong), Exit.CONFIG)
@@ -24,8 +24,8 @@ def check_disks(cluster_file: ClusterFile, file: Path) -> None:
 
 def notes(cluster_file: ClusterFile) -> list[str]:
     """What is valid and yet to be known."""
+    from hamgr.cluster.claims import loose_disks, readers_beside_writers
     from hamgr.clusterfile.fencing import open_secrets
-    from hamgr.controller.disks.claims import loose_disks, readers_beside_writers
 
     return [
         *bundle_notes(cluster_file),
@@ -39,7 +39,7 @@ def notes(cluster_file: ClusterFile) -> list[str]:
 
 def _foreign_agents(cluster_file: ClusterFile) -> list[str]:
     """What a running cluster cannot start: the file may have it, as `hamgr import` leaves it."""
-    from hamgr.controller.tree import tree
+    from hamgr.cluster.tree import tree
 
     parts = [part for top in cluster_file.to_live_cib().resources for part in tree(top)]
     found = [part for part in parts if isinstance(part, Primitive) and part.agent.standard != "stonith"]

@@ -43,7 +43,7 @@ def read_cluster_file(file: Path) -> tuple[ClusterFile, str]:
 def read_valid(text: str, name: str) -> ClusterFile:
     """A valid cluster file, its fence devices looked at as well. Raises CommandError with a line a problem."""
     cluster_file = parse_cluster_file(text, name)
-    from hamgr.controller.fencing.levels import usable_devices  # 0.1 s
+    from hamgr.cluster.fence_levels import usable_devices  # 0.1 s
 
     troubles = usable_devices(cluster_file.fencing)[1] if cluster_file.fencing.devices else []
     if troubles:

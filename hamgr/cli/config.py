@@ -107,7 +107,7 @@ def diff(ctx: click.Context, /, file: Path, output: str) -> int:
     if found.interrupted:
         click.echo(f"It would interrupt {', '.join(found.interrupted)}.")
         if place:
-            from hamgr.controller.configuration.judgement import ANNOTATION, fingerprint
+            from hamgr.planner.gitops import ANNOTATION, fingerprint
 
             click.echo(f'ConfigMap {place} needs the annotation {ANNOTATION}: "{fingerprint(change.text)}" for that.')
     return Exit.OK

@@ -23,9 +23,9 @@ from hamgr.cib.model import (
 )
 from hamgr.cib.options import CLONE, CLUSTER, GROUP, PRIMITIVE, Option, find
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.tree import tree
 from hamgr.clusterfile.rules import render_rule
-from hamgr.controller.placement.node_constraints import is_ours
-from hamgr.controller.tree import tree
+from hamgr.planner.placement.node_bans import is_ours
 
 ORDERED, FILE, BUILT_IN = "ordered", "cluster file", "default"
 _FIRST_OPTIONS = "cib-bootstrap-options"

@@ -20,8 +20,8 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.waiting import USUAL_S, until_rest
-from hamgr.controller.state.foresight import Foresight
-from hamgr.controller.tree import whole_of
+from hamgr.cluster.tree import whole_of
+from hamgr.planner.preview import Foresight
 from hamgr.store.store import Store
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 from hamgr.api.exits import Exit
@@ -17,19 +18,22 @@ from hamgr.cli.cluster_file import parse_cluster_file
 from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
+from hamgr.cluster.bars import bar_id
+from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import STATE, ClusterState, recorded
+from hamgr.cluster.tree import Configured, primitives, tree, values_of
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.placement.bars import bar_id
-from hamgr.controller.state.cluster_state import STATE, ClusterState, recorded
-from hamgr.controller.state.foresight import Foresight, foresee, obstacle, parts, places
-from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.transition.disk_order import MAKE_PODS
-from hamgr.controller.tree import primitives, tree, values_of
 from hamgr.kube.objects import pod_name
+from hamgr.planner.placement.assembly import Assembler
+from hamgr.planner.preview import Foresight, foresee, obstacle, parts, places
+from hamgr.planner.published import infer_activity, read_activity
+from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.store.revisions import CONFIG
 from hamgr.store.store import Store
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Live:
     """What was read. applied: the document of the configuration; state: all that is recorded; dc: who leads."""
 
@@ -39,28 +43,36 @@ class Live:
     dc: str
     now: int
     status: StatusDoc = field(default_factory=lambda: StatusDoc(""))
+    activity: Activity | None = None  # as the leader has published it
 
     @property
     def overrides(self) -> Overrides:
         """What operators have ordered beside the cluster file."""
         return self.state.overrides
 
-    def cib(self, cluster_file: ClusterFile | None = None) -> Cib:
-        """What the leader would put to the scheduler now, or with another cluster file."""
-        if cluster_file is not None:
-            return self.state.supposing(cluster_file.to_live_cib(), self.dc, self.now)
-        return self.state.assemble(self.cluster_file.to_live_cib(), self.dc)
+    @cached_property
+    def snapshot(self) -> Snapshot:
+        """The planner's input, as the leader has it."""
+        configured, records = Configured.of(self.cluster_file.to_live_cib()), self.state.records
+        activity = self.activity or infer_activity(records)
+        return Snapshot(configured, self.cluster_file.agents, records, activity, self.dc, self.now)
+
+    def cib(self) -> Cib:
+        """The configuration with all that is recorded."""
+        return self._cib
+
+    @cached_property
+    def _cib(self) -> Cib:
+        return Assembler(self.dc).assemble(self.snapshot.configured.cib, self.state.records, self.state.rules)
 
     def foresee(self, cluster_file: ClusterFile | None = None, overrides: Overrides | None = None) -> Foresight:
-        """What would happen with another cluster file or other orders; without either, what happens now."""
-        configuration = (cluster_file or self.cluster_file).to_live_cib()
-        supposed = self.state.supposing(configuration, self.dc, self.now, overrides)
-        return foresee(supposed, self.now, self.cluster_file.agents)
+        """What would happen with another cluster file or other overrides; without either, what happens now."""
+        snapshot = self.snapshot.with_overrides(overrides or self.overrides)
+        return foresee(snapshot if cluster_file is None else snapshot.with_configuration(cluster_file.to_live_cib()))
 
     def obstacle(self, resource: str, node: str, overrides: Overrides) -> str:
-        """Why a resource would not be on a node with these orders; empty: it would be."""
-        cib = self.state.supposing(self.cluster_file.to_live_cib(), self.dc, self.now, overrides)
-        return obstacle(cib, resource, node, "", self.now)
+        """Why a resource would not be on a node with these overrides; empty: it would be."""
+        return obstacle(self.snapshot.with_overrides(overrides), resource, node, "")
 
     def places(self) -> dict[str, dict[str, str]]:
         """Where each primitive runs, with its role there."""
@@ -142,4 +154,6 @@ def read_live(store: Store) -> Live:
         raise CommandError("no cluster file has been applied yet: hamgr apply -f FILE", Exit.CONFIG)
     cluster_file = parse_cluster_file(str(applied.value.get("text", "")), "the applied cluster file")
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
-    return Live(applied.value, cluster_file, recorded(snapshot), dc, int(time.time()), last_status(store))
+    state = recorded(snapshot)
+    activity = read_activity(store, state.records)
+    return Live(applied.value, cluster_file, state, dc, int(time.time()), last_status(store), activity)

@@ -18,8 +18,8 @@ from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
 from hamgr.cli.render.times import day_and_time
-from hamgr.controller.state.overrides import Order, Override, Overrides
-from hamgr.controller.tree import tree
+from hamgr.cluster.overrides import Order, Override, Overrides
+from hamgr.cluster.tree import tree
 
 
 @dataclass(frozen=True, slots=True)

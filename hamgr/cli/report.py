@@ -45,6 +45,7 @@ from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET
 from hamgr.masking import READ, Mask, is_secret_name, secrets_in
+from hamgr.planner.published import ACTIVITY
 from hamgr.store.errors import StoreError
 from hamgr.store.eventlog import EVENTS, read_events
 from hamgr.store.membership import MEMBERS
@@ -58,7 +59,7 @@ _JOURNAL_LINES = 50_000
 _JOURNAL_S = 30.0
 _LOGS_S = 5.0
 _SECRET_S = 2.0
-_ELSEWHERE = (CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, "status", "heartbeat-key")
+_ELSEWHERE = (CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
 """Keys of etcd that have files of their own in a report, are nobody's business, or are secret."""
 _BARE_MASK = re.compile(r"([:,\[-]\s+)\*\*\*(\s*(?:[,}\]#\n]|\Z))")
 _LIBRARIES = ("cslab-etcd3", "click", "grpcio", "kubernetes", "protobuf", "pydantic", "pymysql", "pyyaml")

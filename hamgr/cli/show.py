@@ -22,7 +22,7 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.config import operation
 from hamgr.cli.render.table import table
 from hamgr.clusterfile.agents import name_of
-from hamgr.controller.state.foresight import roles_of
+from hamgr.planner.preview import roles_of
 
 _SECRET = "***"
 

@@ -33,7 +33,7 @@ from hamgr.scheduler.engine import effective_time, run
 
 if TYPE_CHECKING:
     from hamgr.clusterfile.load import ClusterFile
-    from hamgr.controller.fencing.forecast import Wait
+    from hamgr.planner.fence_forecast import Wait
 
 
 @dataclass(frozen=True)
@@ -214,7 +214,7 @@ def _waits(file: ClusterFile | None, cib: Cib, transition: Transition, now: int)
     """For how much of a fence each start waits; of Pacemaker's CIB nothing is said that crm_simulate does not say."""
     if file is None or not any(action.task == "stonith" for action in transition.actions):
         return []
-    from hamgr.controller.fencing.forecast import waits
+    from hamgr.planner.fence_forecast import waits
 
     return list(waits(file, cib, transition, now))
 

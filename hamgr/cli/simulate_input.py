@@ -79,15 +79,16 @@ def live(config: str, with_file: str = "") -> tuple[Cib, ClusterFile]:
 
     from hamgr.cli.connection import open_store, resolve
     from hamgr.cli.live import read_live
+    from hamgr.planner.stages import plan
 
     store = open_store(resolve(Path(config) if config else None))
     try:
         found = read_live(store)
         if not with_file:
-            return found.cib(), found.cluster_file
+            return plan(found.snapshot).cib, found.cluster_file
         from hamgr.cli.cluster_file import read_cluster_file
 
         file = read_cluster_file(Path(with_file))[0]
-        return found.cib(file), file
+        return plan(found.snapshot.with_configuration(file.to_live_cib())).cib, file
     finally:
         store.close()

@@ -15,7 +15,7 @@ from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
-from hamgr.controller.state.foresight import roles_of
+from hamgr.planner.preview import roles_of
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
 from hamgr.scheduler.state.working_set import WorkingSet

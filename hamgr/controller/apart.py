@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from datetime import datetime
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Protocol, TypeVar
 
 from hamgr.controller.busy import FEWER_COLLECTIONS
+from hamgr.planner.result import Plan
+from hamgr.planner.snapshot import Snapshot
+from hamgr.planner.stages import plan
 
 T = TypeVar("T")
 
@@ -20,21 +22,6 @@ class Submit(Protocol):
     """Has a question answered elsewhere. It must not touch what belongs to the control thread."""
 
     def __call__(self, question: Callable[[], T], /) -> Future[T]: ...
-
-
-class Ask(Protocol):
-    """Gives `question(*about, now)`, which is pure and takes long: `Answers.of`, or `at_once`."""
-
-    def __call__(self, question: Callable[..., T], /, *about: object) -> T: ...
-
-
-def at_once(now: datetime | int) -> Ask:
-    """For those who may wait for the answer. now: as the scheduler takes it."""
-
-    def ask(question: Callable[..., T], /, *about: object) -> T:
-        return question(*about, now)
-
-    return ask
 
 
 class Apart:
@@ -58,51 +45,40 @@ class Apart:
         self._pool.shutdown(wait=False, cancel_futures=True)
 
 
-class NotYet(Exception):
-    """The answer is being worked out: the decision is made in a later round, from its beginning."""
+class BackgroundPlanner:
+    """Plans in another thread, while the loop goes on with requests and lost nodes. Used by the control thread alone.
 
-
-class Answers:
-    """What the scheduler says towards one decision, while the loop goes on with requests and lost nodes.
-
-    An answer is given only to a question that equals the one it was worked out for. So whatever has changed meanwhile,
-    nothing is decided by what was before. Used by the control thread alone.
+    A plan is returned only for a snapshot equal to the one it was made from, so a stale plan never runs.
     """
 
-    def __init__(self, submit: Submit, clock: Callable[[], float], time: Callable[[], datetime]) -> None:
-        """clock: monotonic seconds. time: now, as the scheduler takes it."""
+    def __init__(self, submit: Submit, clock: Callable[[], float]) -> None:
         self._submit = submit
         self._clock = clock
-        self._time = time
-        self._asked: list[tuple[object, Future[Any]]] = []
+        self._job: tuple[Snapshot, Future[Plan]] | None = None
         self._began = 0.0
-        self.awaited = False  # whether a decision has been put off
+
+    @property
+    def awaited(self) -> bool:
+        """Whether a round has ended without the plan that it asked for."""
+        return self._job is not None
 
     @property
     def pending(self) -> bool:
-        """Whether the answer that a decision waits for is not there yet."""
-        return bool(self._asked) and not self._asked[-1][1].done() and self._lasts_s() < _HANGS_S
+        """Whether that plan is still being made."""
+        return self._job is not None and not self._job[1].done() and self._clock() - self._began < _HANGS_S
 
-    def of(self, question: Callable[..., T], *about: object) -> T:
-        """`question(*about, now)`, which is pure. Raises NotYet, and what the question raises."""
-        if not self._asked:
+    def poll(self, snapshot: Snapshot) -> Plan | None:
+        """Return the plan, or None if it is not ready. Raises what `plan` raises."""
+        if self._job is None:
             self._began = self._clock()
-        key, call = (question, about), partial(question, *about, self._time())
-        answer: Future[T] | None = next((answer for asked, answer in self._asked if asked == key), None)
-        if self._lasts_s() >= (_PATIENCE_S if answer is None else _HANGS_S):
-            return call()  # a loop that hangs in it loses the lead, as it should
-        if answer is None:
-            answer = self._submit(call)
-            self._asked.append((key, answer))
-        if answer.done():
-            return answer.result()
-        self.awaited = True
-        raise NotYet
+        future = self._job[1] if self._job is not None and self._job[0] == snapshot else None
+        if self._clock() - self._began >= (_PATIENCE_S if future is None else _HANGS_S):
+            return plan(snapshot)  # a loop that hangs here loses the lead, as it should
+        if future is None:
+            future = self._submit(partial(plan, snapshot))
+            self._job = snapshot, future
+        return future.result() if future.done() else None
 
     def forget(self) -> None:
-        """The decision is made, or given up."""
-        self._asked.clear()
-        self.awaited = False
-
-    def _lasts_s(self) -> float:
-        return self._clock() - self._began
+        """The plan was taken, or is no longer wanted."""
+        self._job = None

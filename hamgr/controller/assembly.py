@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from hamgr.controller.apart import Answers, Submit
+from hamgr.cluster.state import SETS, STATE, ClusterState, WriteQueue
+from hamgr.controller.apart import BackgroundPlanner, Submit
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, FenceChanged, OperationEnded
@@ -17,7 +18,6 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.state.announcements import Announcements
 from hamgr.controller.state.cluster import Cluster
-from hamgr.controller.state.cluster_state import SETS, STATE, ClusterState, WriteQueue
 from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
@@ -94,7 +94,7 @@ def assemble(
         cluster_state=cluster_state,
         cluster=cluster,
         transitions=Transitions(),
-        answers=Answers(submit, deps.clock, cluster.time),
+        planner=BackgroundPlanner(submit, deps.clock),
         observations=observations,
         executor=executor,
         peers=peers,

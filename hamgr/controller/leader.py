@@ -18,8 +18,10 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
+from hamgr.cluster.membership import BECAME, TEXTS, UP, MembershipState
+from hamgr.cluster.removal import running_on
+from hamgr.cluster.tree import attributes_of
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.apart import NotYet
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.awaited import AwaitedResults
@@ -33,27 +35,25 @@ from hamgr.controller.fencing.held import HeldFences
 from hamgr.controller.fencing.orders import FenceOrders
 from hamgr.controller.fencing.progress import FenceProgress
 from hamgr.controller.fencing.results import FenceResults
-from hamgr.controller.nodes.membership import BECAME, TEXTS, UP, MembershipState
-from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.pods.auditor import Auditor, Ending
 from hamgr.controller.round.leaving_nodes import LeavingNodes
 from hamgr.controller.round.node_monitor import NodeMonitor
-from hamgr.controller.round.scheduling import SchedulerFailed, Scheduling
+from hamgr.controller.round.scheduling import Scheduling
 from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference, Standbys
 from hamgr.controller.standby.warming import Warming
-from hamgr.controller.state.foresight import fulfilled
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import InFlight
 from hamgr.controller.state.start_records import StartRecords
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
-from hamgr.controller.tree import attributes_of
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import promotion_score, scores_of_promoted
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE
+from hamgr.planner.preview import fulfilled
+from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _LEFT = "its node was lost, or something before it failed"
@@ -88,7 +88,7 @@ class Leader:
         self._peers = parts.peers
         self._executor = parts.executor
         self._me = parts.settings.node
-        self._answers = parts.answers
+        self._planner = parts.planner
         self._lost_scores: dict[str, dict[str, str]] = {}  # by node: what its masters had when it was lost
         self._postponed: list[Effect] = []
         self._put_off: list[Callable[[], None]] = []
@@ -104,7 +104,7 @@ class Leader:
         self._in_flight = InFlight(parts.executor, self._history_repair, parts.transitions)
         self._warming = Warming(parts, standbys, self._in_flight.end_parking)
         self._actions = TransitionActions(parts)
-        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, parts.answers, standbys)
+        self._standby_preference = StandbyPreference(parts.cluster, parts.cluster_state, standbys)
         self.refusals = Refusals(parts.clock)
         self._results = OperationResults(
             *(parts, self._actions, self.waiting, self.refusals, self._standby_preference, self._history_repair),
@@ -112,7 +112,13 @@ class Leader:
         )
         self._start_rules = StartRules(parts, disks, self.waiting, fences)
         self._scheduling = Scheduling(
-            parts, fences, self._history_repair, self._start_rules, self.refusals, self._standby_preference
+            parts,
+            fences,
+            self._history_repair,
+            self._start_rules,
+            self.refusals,
+            self._standby_preference,
+            self.waiting,
         )
         self._awaited = AwaitedResults()
         self._device_reports = DeviceReports(fences, parts.recorder, parts.now)
@@ -191,12 +197,12 @@ class Leader:
 
     def catch_up_unless_deciding(self) -> None:
         """The same, unless a decision waits for the scheduler's answer."""
-        if not self._answers.awaited:
+        if not self._planner.awaited:
             self.catch_up()
 
     def prepare_for_request(self, *, only_asks: bool) -> None:
         """Have it judged by all that has happened; a mere question does not disturb the scheduler for that."""
-        if self._cluster.configuration is not None and not (only_asks and self._answers.awaited):
+        if self._cluster.configuration is not None and not (only_asks and self._planner.awaited):
             self.catch_up()
             self._publish_peers()
 
@@ -204,7 +210,7 @@ class Leader:
         """Hold all pods of ours against the records; what should not run is ended, or adopted.
 
         Not while the scheduler works: a standby that Kubernetes has started is on no record before its answer."""
-        if self._cluster.configuration is None or self._answers.awaited:
+        if self._cluster.configuration is None or self._planner.awaited:
             return
         labelled = list(pods)
         if why := self.auditor.look(labelled):
@@ -214,9 +220,14 @@ class Leader:
 
     # --- by hand -----------------------------------------------------------------------------------------------------
 
-    def foresee(self, cib: Cib) -> Transition:
-        """What would be done about this configuration and state, with all that would have to wait; nothing begins."""
-        return self._scheduling.foresee(cib)
+    def observe(self) -> Snapshot:
+        """Return the planner's input as it is now."""
+        return self._scheduling.observe()
+
+    @property
+    def recent_snapshots(self) -> dict[int, Snapshot]:
+        """The input of the last transitions, by their numbers."""
+        return dict(self._scheduling.recent)
 
     def operation(self, transition: Transition, action: GraphAction) -> Op:
         """An action of such a transition as agents are asked for it."""
@@ -349,7 +360,7 @@ class Leader:
     def _expire_overrides(self) -> None:
         kept = self._cluster_state.overrides.expire(self._now())
         if self._cluster.configuration is not None:
-            kept = fulfilled(kept, self._cluster.cib, int(self._now()), self._moving)
+            kept = fulfilled(kept, self._cluster.cib, int(self._now()), self._moving, self.observe)
         if kept is not self._cluster_state.overrides:
             self._cluster_state.set_overrides(kept)
             self._transitions.reschedule("what was ordered for a while is over")
@@ -358,11 +369,9 @@ class Leader:
         return {base_of(action.resource) for action in self._transitions.unfinished}
 
     def _schedule(self) -> TransitionRun | None:
-        try:
-            run = self._scheduling.ask()
-        except (NotYet, SchedulerFailed):
+        if not self._scheduling.decide():
             return None
-        if run is None:
+        if (run := self._transitions.run) is None:
             if self._transitions.idle and not self.fences.running:
                 self._standby_preference.forget_standbys()
                 self._warming.forget()
@@ -370,7 +379,6 @@ class Leader:
             return None
         self.held_fences.clear()
         self._in_flight.end_parking()
-        self._transitions.run = run
         self._warming.begin(run)
         return run
 

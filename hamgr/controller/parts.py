@@ -1,15 +1,15 @@
-"""What all of a leader's rooms work with: what is known, and the hands to act with."""
+"""State and services shared during one leadership term."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from hamgr.controller.apart import Answers
+from hamgr.cluster.state import ClusterState
+from hamgr.controller.apart import BackgroundPlanner
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.state.cluster import Cluster
-from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
@@ -30,7 +30,7 @@ class Parts:
     cluster_state: ClusterState
     cluster: Cluster
     transitions: Transitions
-    answers: Answers
+    planner: BackgroundPlanner
     observations: NodeObservations
     executor: Executor
     peers: Peers

@@ -11,6 +11,8 @@ import structlog
 
 from hamgr.api.events import CONFIGURED
 from hamgr.api.status import Finding
+from hamgr.cluster.fence_targets import all_claims
+from hamgr.cluster.state import STATE
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
 from hamgr.controller.assembly import Past, assemble, make_fences
@@ -31,14 +33,13 @@ from hamgr.controller.events import (
 from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.guard import FenceGuard
-from hamgr.controller.fencing.targets import all_claims
 from hamgr.controller.leader import Leader
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
-from hamgr.controller.state.cluster_state import STATE
+from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
 from hamgr.fencer.history import EtcdRecords
@@ -133,6 +134,7 @@ class LeaderSession:
             standbys=self._parking,
             end_pod=self._background.endings.end,
         )
+        self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
         self._reporter = Reporter(
             *(parts, self._leader, leadership, deps.cache, self._parking.wanted),
             submit=self._reports.submit,
@@ -243,8 +245,8 @@ class LeaderSession:
 
         However many there are, and however long each takes, the leadership is renewed in between.
         """
-        answers = self._parts.answers
-        was_deciding = answers.awaited or self._leader.has_put_off
+        planner = self._parts.planner
+        was_deciding = planner.awaited or self._leader.has_put_off
         for event in events:
             self._take(event)
             self._leadership.keep()
@@ -259,7 +261,7 @@ class LeaderSession:
             self._leader.advance()
         elif self._parts.cluster.configuration is not None:
             self._leader.node_monitor.ask_witnesses()
-        self._has_decided = was_deciding and not answers.awaited
+        self._has_decided = was_deciding and not planner.awaited
         if self._has_decided:
             self._stirred = True
             self._wake()  # for what was put off
@@ -273,6 +275,7 @@ class LeaderSession:
 
         news: whether anything has happened in this round.
         """
+        news = news or self._has_decided or bool(self._parts.transitions.all)
         courtesies = (
             self._parking.clear_the_way,
             self._parking.warm_up,
@@ -280,7 +283,8 @@ class LeaderSession:
             self._parking.advance,
             self._pull_images,
             self._disk_care.advance,
-            lambda: self._reporter.publish(news=news or self._has_decided or bool(self._parts.transitions.all)),
+            lambda: self._activity.publish(news=news),
+            lambda: self._reporter.publish(news=news),
         )
         try:
             for courtesy in courtesies:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from hamgr.cli.render.times import span
-from hamgr.controller.state.foresight import Foresight
+from hamgr.planner.preview import Foresight
 
 _VERBS = {
     "start": "starts on {dest}",
@@ -53,6 +53,7 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
             away += ", once a standby is warm there (up to 10 s; where none can be parked it is away for those, too)"
         yield f"  {name} {verb}{away}{blocked}"
+    yield from (f"  {wait.reason}" for wait in seen.postponed)
 
 
 def _about(took_ms: int) -> str:

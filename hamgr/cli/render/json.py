@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from hamgr.controller.fencing.forecast import Wait
+    from hamgr.planner.fence_forecast import Wait
     from hamgr.scheduler.simulator import NodeView, StatusView
     from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 

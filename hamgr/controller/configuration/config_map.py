@@ -13,14 +13,18 @@ from datetime import UTC, datetime
 
 import structlog
 
+from hamgr.cib.model import Cib
+from hamgr.cluster.state import STATE, recorded
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
-from hamgr.controller.configuration.judgement import Refused, checked, require_consent, stopped_by, text_in
 from hamgr.controller.signals.kube_events import KubeEvents, Note
-from hamgr.controller.state.cluster_state import STATE, recorded
 from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, Obj, revision_of
+from hamgr.planner.gitops import Refused, checked, require_consent, stopped_by, text_in
+from hamgr.planner.published import read_activity
+from hamgr.planner.snapshot import Snapshot
 from hamgr.store.errors import CompareFailed, StoreAuthError, StoreError
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG, Revision, current
@@ -104,10 +108,15 @@ class ConfigMapSource:
             return
         self._refused = (revision_of(found), number, time.monotonic())
         file = checked(text, self._store.config.cluster, self._agents())
-        state = recorded(self._store.read(STATE))  # there may be one without a file: somebody has deleted that
-        stopped = stopped_by(file, self._readable(before), state, self._leadership.node, int(time.time()))
-        require_consent(found, text, stopped)
+        require_consent(found, text, stopped_by(file, self._read_snapshot(before)))
         self._apply(found, text, before)
+
+    def _read_snapshot(self, revision: Revision | None) -> Snapshot:
+        """There may be records without a cluster file, if somebody has deleted that."""
+        file, records = self._readable(revision), recorded(self._store.read(STATE)).records
+        configured = Configured.of(Cib() if file is None else file.to_live_cib())
+        activity = read_activity(self._store, records)
+        return Snapshot(configured, self._agents(), records, activity, self._leadership.node, int(time.time()))
 
     def _readable(self, before: Revision | None) -> ClusterFile | None:
         if before is None:

@@ -13,16 +13,16 @@ from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource, ResourceHistory
+from hamgr.cluster.claims import Claim
+from hamgr.cluster.pod_specs import Source, claims_used, find_bars
+from hamgr.cluster.removal import running_on
+from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents, able
-from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.findings import Sharing
-from hamgr.controller.disks.pod_specs import claims_used, find_bars
-from hamgr.controller.disks.workloads import Source, Workloads
-from hamgr.controller.nodes.removal import running_on
+from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.tree import primitives
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (

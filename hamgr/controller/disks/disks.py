@@ -9,17 +9,17 @@ from typing import Any
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
+from hamgr.cluster.claims import Claim
+from hamgr.cluster.footprint import disks_of, holds_disk, uses_of
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.node_rules import NO_DRIVER, SHARED, NodeRule
+from hamgr.cluster.pod_specs import Source, claims_used, source_of
+from hamgr.cluster.removal import running_on
+from hamgr.cluster.tree import primitives, values_of
 from hamgr.controller.disks import findings
-from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.findings import Sharing
-from hamgr.controller.disks.pod_specs import claims_used, source_of
-from hamgr.controller.disks.workloads import Source, Workloads
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.nodes.removal import running_on
+from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import NO_DRIVER, SHARED, NodeRule
-from hamgr.controller.transition.disk_order import disks_of, holds_disk, uses_of
-from hamgr.controller.tree import primitives, values_of
 from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import lacking_drivers
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
@@ -183,7 +183,7 @@ class Disks:
 
 def kept_disks(cib: Cib, now: int) -> Iterator[NodeRule]:
     """That nothing is started on a disk which an instance still has by an earlier definition, and is not stopped: its
-    node is in maintenance, say. Other such instances are stopped before (`hamgr.controller.transition.disk_order`).
+    node is in maintenance, say. Other such instances are stopped before (`hamgr.planner.ordering.disks`).
 
     now: seconds since the epoch.
     """

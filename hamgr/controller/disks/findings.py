@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib
-from hamgr.controller.disks.claims import Claim, listed, shared_claims
-from hamgr.controller.disks.workloads import Source
+from hamgr.cluster.claims import Claim, listed, shared_claims
+from hamgr.cluster.pod_specs import Source
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     LABEL_CLUSTER,

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from hamgr.api.requests import DiskFindings
 from hamgr.cib.model import Cib
+from hamgr.cluster.claims import Claim
+from hamgr.cluster.pod_specs import Source, claims_used, source_of
+from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents
-from hamgr.controller.disks.claims import Claim
 from hamgr.controller.disks.findings import (
     busy_workloads,
     doomed_disks,
@@ -14,9 +16,7 @@ from hamgr.controller.disks.findings import (
     shared_disk_findings,
     shared_disks,
 )
-from hamgr.controller.disks.pod_specs import claims_used, source_of
-from hamgr.controller.disks.workloads import KINDS, Source
-from hamgr.controller.tree import primitives
+from hamgr.controller.disks.workloads import KINDS
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj

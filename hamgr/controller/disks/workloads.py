@@ -9,12 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import structlog
 
+from hamgr.cluster.pod_specs import Source
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET, Obj
-
-Source = tuple[str, str]
-"""(namespace, `deployment/NAME` or `statefulset/NAME`)"""
 
 KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
 _LOOK_EVERY_S = 10.0

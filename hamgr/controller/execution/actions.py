@@ -16,7 +16,6 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent
 from hamgr.clusterfile.agents import capabilities_of
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
-from hamgr.controller.fencing.containment import find_failures
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
@@ -28,12 +27,13 @@ from hamgr.controller.transition.last_start import (
     timeout_ms,
 )
 from hamgr.controller.transition.notify_facts import notify_facts
-from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.run import TransitionRun, concluded
 from hamgr.executor.agent import ALSO_STOPPED, GLOBALLY_UNIQUE, PARKED_MAY_STAY, RAN_HERE, STILL_CONFIGURED
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import AILING
 from hamgr.fencer.reasons import reason
+from hamgr.planner.actions import is_probe
+from hamgr.planner.placement.containment import find_failures
 from hamgr.scheduler.transition import GraphAction
 
 _OURS = "hamgr"  # the provider of agents that the executor runs

@@ -11,25 +11,22 @@ from hamgr.cib import history, scores
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Started
+from hamgr.cluster.footprint import holder, holds_disk
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.node_rules import CORDONED
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.tree import whole_of
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
-from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import CORDONED, runs_well
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.transition.clients_first import is_left_to_clients
-from hamgr.controller.transition.decisions import part_of
-from hamgr.controller.transition.disk_order import holder, holds_disk
 from hamgr.controller.transition.followers import as_reloaded, by_its_start
 from hamgr.controller.transition.last_start import found
-from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
-from hamgr.controller.tree import whole_of
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import (
@@ -42,6 +39,10 @@ from hamgr.executor.sets import (
     promotion_score,
     without_attributes,
 )
+from hamgr.planner.actions import is_probe
+from hamgr.planner.admission.switchover import is_left_to_clients
+from hamgr.planner.decisions import part_of
+from hamgr.planner.placement.node_bans import runs_well
 from hamgr.scheduler.transition import GraphAction
 
 _NOT_RUNNING = 7

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from hamgr.cib import history
+from hamgr.cluster.overrides import Order, Signature
 from hamgr.controller.parts import Parts
-from hamgr.controller.state.overrides import Order, Signature
 
 
 def seed_anew(parts: Parts, instance: str, node: str, by: str, why: str = "") -> None:

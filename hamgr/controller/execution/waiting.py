@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
-from hamgr.controller.placement.node_constraints import WAITS, NodeRule
+from hamgr.cluster.node_rules import WAITS, NodeRule
 from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult

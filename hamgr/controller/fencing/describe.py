@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
 import structlog
 
 from hamgr.cib import history
 from hamgr.cib.model import NodeState
-from hamgr.controller.fencing.released import released_together
-from hamgr.controller.fencing.targets import PodTarget, claims, node_target, patterns, planned_claims
-from hamgr.controller.nodes.membership import UP
+from hamgr.cluster.fence_targets import PodTarget, claims, patterns, planned_claims
+from hamgr.cluster.membership import UP
+from hamgr.cluster.released import released_together
+from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
-from hamgr.controller.transition.standbys import may_stay
-from hamgr.fencer.records import Target
+from hamgr.fencer.records import Pattern, Target
+from hamgr.planner.parked_starts import may_stay
 from hamgr.scheduler import schedule
 
 log = structlog.get_logger(__name__)
@@ -75,3 +77,28 @@ def _without(state: NodeState, only: tuple[str, ...] | None) -> NodeState:
         return history.member_fenced(state)
     kept = tuple(entry for entry in state.resources if entry.id not in only)
     return replace(state, resources=kept)
+
+
+def node_target(
+    node: str,
+    disks: tuple[tuple[str, str], ...],
+    may_run: tuple[Pattern, ...],
+    known: Collection[tuple[str, str]],
+    observations: NodeObservations,
+    planned: tuple[tuple[str, str], ...] = (),
+) -> Target:
+    """A node as a target, by what is seen of it. disks: the claims that may be used there; may_run: the pods; known:
+    namespaces and resources of hamgr's instances; planned: of the claims those that no recorded start names.
+    """
+    promise = observations.promise(node)
+    return Target(
+        node,
+        claims=disks,
+        patterns=may_run,
+        homes=tuple(sorted(known)),
+        planned=planned,
+        self_fence_s=None if promise is None else promise.self_fence,
+        member_ttl_s=0.0 if promise is None else promise.ttl_s,
+        boot_id=observations.boot_id(node),
+        outdated_boot_id=observations.outdated_boot_id(node),
+    )

@@ -11,10 +11,10 @@ from typing import Any, Protocol
 
 import structlog
 
+from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.fencing import Fencing, open_secrets
 from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.fencing.device_watch import DeviceWatch
-from hamgr.controller.fencing.levels import fencing_config
 from hamgr.controller.nodes.rejoin import Rejoin
 from hamgr.fencer.devices.cloud import CLOUD
 from hamgr.fencer.history import surplus

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from hamgr.cib.durations import parse_ms
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.fencer.guard import GuardLimits, GuardView, PastFence, doubt, may_fence
 from hamgr.fencer.level_table import spec_of

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from hamgr.cluster.fence_targets import PodTarget
+from hamgr.cluster.membership import UP
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.fencing.targets import PodTarget
-from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import InFlight
 from hamgr.fencer.reasons import Reason

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 
 import structlog
 
+from hamgr.cluster.released import released_resources, stops_before, waiting_for_it
+from hamgr.cluster.removal import running_on
+from hamgr.cluster.tree import primitives
 from hamgr.controller.fencing.fences import Ended, Fences
-from hamgr.controller.fencing.released import released_resources, stops_before, waiting_for_it
 from hamgr.controller.fencing.results import FenceResults
-from hamgr.controller.nodes.removal import running_on
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import InFlight
-from hamgr.controller.tree import primitives
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.records import FenceRecord, Outcome, Phase
 

@@ -8,10 +8,10 @@ from functools import partial
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import NodeState, Primitive, ResourceHistory
+from hamgr.cluster.footprint import holds_disk
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.transition.disk_order import holds_disk
 
 
 class FenceResults:

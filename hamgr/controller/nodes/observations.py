@@ -10,14 +10,14 @@ from typing import Any
 
 import structlog
 
-from hamgr.controller.nodes.membership import NodeView
+from hamgr.cluster.membership import NodeView
 from hamgr.heartbeat.notice import Notice
 from hamgr.kube import nodes as kube_nodes
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LEASE, NODE
+from hamgr.kube.objects import LEASE, NODE, name_of
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of, unknown_member
 from hamgr.store.values import Change, Snapshot
 
@@ -293,6 +293,11 @@ class NodeObservations:
             heard=late_s is not None and heard_s is not None and heard_s < min(late_s, _HEARD_FOR_S),
             renewed=renewed,
         )
+
+    def list_alive(self) -> frozenset[str]:
+        """Return the nodes with a hamgrd or a Ready kubelet, whether or not the cluster file names them."""
+        nodes = () if self._cache is None else self._cache.list(NODE)
+        return frozenset(self.members).union(name_of(node) for node in nodes if kube_nodes.ready(node))
 
     def node_object(self, node: str) -> Mapping[str, Any] | None:
         """The Node object, None when there is none (or no Kubernetes)."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
-from hamgr.controller.nodes.membership import UP, MembershipState
+from hamgr.cluster.membership import UP, MembershipState
 from hamgr.kube.objects import (
     ANNOTATION_PARKED,
     LABEL_CLUSTER,

@@ -9,13 +9,13 @@ from typing import Any, Protocol
 
 from hamgr.cib import history
 from hamgr.cib.model import NodeState, Started
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.tree import Configured, values_of
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.memo import Memo
-from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.pods.audit import Finding, Known, Rule, audit
-from hamgr.controller.tree import Configured, values_of
 from hamgr.fencer.reasons import reason
 
 _AGAIN_S = 60.0  # before the same is tried again of a pod that is still there

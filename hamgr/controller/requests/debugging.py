@@ -10,21 +10,23 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from dataclasses import asdict, replace
+from dataclasses import asdict
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Primitive, Resource
+from hamgr.cluster.tree import tree, whole_of
 from hamgr.controller.execution.awaited import LeftOff
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.foresight import obstacle, places, roles_of
 from hamgr.controller.transition import one_action
-from hamgr.controller.tree import tree, whole_of
 from hamgr.executor.operations import Op, OpResult
+from hamgr.planner.preview import obstacle, places, roles_of
+from hamgr.planner.snapshot import Snapshot
+from hamgr.planner.stages import plan
 from hamgr.scheduler.transition import GraphAction, Transition
 from hamgr.scheduler.unpack import status
 from hamgr.tracing import TRACING, Listener
@@ -106,7 +108,7 @@ class Debugging:
                 raise Refusal(f"{resource} runs nowhere: name a node with --node", Exit.USAGE)
             cib = self._cluster.cib()
             states = [history.forget_resource(state, resource) for state in cib.node_states]
-            transition = self._leader.foresee(replace(cib, node_states=tuple(states)))
+            transition = plan(self._leader.observe().with_states(states)).transition
             action = one_action.find(transition, "monitor", resource, order.node)
             if action is None:
                 text = f"{resource} cannot be looked for on {order.node}: the node takes no part, or is in maintenance"
@@ -125,8 +127,8 @@ class Debugging:
         if not self._parts.transitions.idle or self._leader.fences.running:
             text = f"the cluster is at work: nothing was done. `hamgr wait`, then {task} {resource} again"
             raise Refusal(text, Exit.UNAVAILABLE)
-        cib = self._wished(order)
-        transition = self._leader.foresee(cib)
+        planned = plan(self._wished(order))
+        cib, transition = planned.cib, planned.transition
         action = one_action.find(transition, task, resource, order.node)
         if action is None or one_action.never_can(transition, action):
             raise Refusal(self._why_not(order, cib), Exit.UNAVAILABLE)
@@ -141,7 +143,7 @@ class Debugging:
         op = self._leader.operation(transition, action)
         return op, self._leader.begin_alone(transition, action, f"{by} asked for {one_action.told(action)}")
 
-    def _wished(self, order: api.Debug) -> Cib:
+    def _wished(self, order: api.Debug) -> Snapshot:
         """The cluster as it is, but for the wish: the resource has that role, it has not failed, and the cluster looks
         after it and all that it lives with."""
         resource, role = order.resource, _ROLES[order.task]
@@ -155,8 +157,8 @@ class Debugging:
             overrides = overrides.resource_meta(name, "target-role", role)
         if order.node and order.task in ("start", "promote"):
             overrides = overrides.prefer(outer, order.node, "Promoted" if order.task == "promote" else "")
-        cib = self._cluster.cib(overrides=overrides)
-        return replace(cib, node_states=tuple(history.clear_failures(state, resource) for state in cib.node_states))
+        snapshot = self._leader.observe().with_overrides(overrides)
+        return snapshot.with_states(history.clear_failures(state, resource) for state in snapshot.records.member_states)
 
     def _is_managed(self, resource: str) -> bool:
         work = status.unpack(self._cluster.cib(), int(self._parts.now()))
@@ -170,7 +172,11 @@ class Debugging:
         running = f"{resource} runs on {' and '.join(there)}" if there else f"{resource} runs nowhere"
         if task in ("stop", "demote") or (task == "start" and (order.node in there or (there and not order.node))):
             return f"there is nothing to {task}{on}: {running}"
-        why = obstacle(cib, resource, order.node, "Promoted" if task == "promote" else "", now) if order.node else ""
+        why = (
+            obstacle(self._wished(order), resource, order.node, "Promoted" if task == "promote" else "")
+            if order.node
+            else ""
+        )
         return f"the cluster would not {task} {resource}{on}: {why or running}. `hamgr why {resource}` has more"
 
 

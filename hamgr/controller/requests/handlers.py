@@ -19,18 +19,18 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NvSet, Primitive
 from hamgr.cib.roles import PROMOTED
+from hamgr.cluster.fence_targets import PodTarget, find_pod
+from hamgr.cluster.membership import TEXTS, UP, MembershipState
+from hamgr.cluster.tree import tree
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.disks.inquiry import look
-from hamgr.controller.fencing.targets import PodTarget, find_pod
 from hamgr.controller.leader import Leader
-from hamgr.controller.nodes.membership import TEXTS, UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests import sets
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
 from hamgr.controller.requests.orders import Orders, doing
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.tree import tree
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.level_table import LEVELS, cluster_file_levels
 from hamgr.fencer.plan import Plan
@@ -137,7 +137,12 @@ class RequestHandlers:
         self._cache = cache
         self._doomed = leader.disks.doomed
         self._orders = Orders(
-            parts.cluster_state, parts.cluster.cib, parts.now, parts.transitions.reschedule, leader.disks.foreign_uses
+            parts.cluster_state,
+            parts.cluster.cib,
+            leader.observe,
+            parts.now,
+            parts.transitions.reschedule,
+            leader.disks.foreign_uses,
         )
         self._recorder = parts.recorder
         self._debugging = Debugging(parts, leader)

@@ -14,13 +14,14 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Ticket, TicketConstraint
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
-from hamgr.controller.present import unmanaged
+from hamgr.cluster.overrides import Overrides, Signature
+from hamgr.cluster.present import unmanaged
+from hamgr.cluster.state import ClusterState
+from hamgr.cluster.ties import in_line_with, with_master_of
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.controller.state.foresight import foresee, obstacle, parts, places, roles_of, runs
-from hamgr.controller.state.overrides import Overrides, Signature
 from hamgr.controller.transition.current import Transitions
-from hamgr.controller.transition.ties import in_line_with, with_master_of
+from hamgr.planner.preview import Foresight, foresee, obstacle, parts, places, roles_of, runs
+from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import accounts
 
@@ -29,7 +30,7 @@ _VERBS = {"standby": "hamgr standby NODE", "maintenance": "hamgr maintenance on 
 
 
 class Assemble(Protocol):
-    """Configuration and recorded state together, as the scheduler sees them; as `ClusterState.assemble`."""
+    """Configuration and recorded state together, as the scheduler sees them; as `Cluster.cib`."""
 
     def __call__(self, *, overrides: Overrides | None = None) -> Cib: ...
 
@@ -41,6 +42,7 @@ class Orders:
         self,
         cluster_state: ClusterState,
         cib: Assemble,
+        observe: Callable[[], Snapshot],
         now: Callable[[], float],
         touch: Callable[[str], None],
         foreign_uses: Callable[[Cib], Mapping[str, str]],
@@ -49,6 +51,7 @@ class Orders:
         `Disks.foreign_uses`."""
         self._cluster_state = cluster_state
         self._cib = cib
+        self._observe = observe
         self._now = now
         self._touch = touch
         self._foreign_uses = foreign_uses
@@ -65,8 +68,7 @@ class Orders:
         wanted = self._cluster_state.overrides.prefer(order.resource, order.node, order.role, until)
         if not order.anyway:
             self.refuse_to_part_from_unmanaged(wanted, "`--anyway` moves it all the same")
-            cib, now = self._cib(overrides=wanted), int(self._now())
-            if why := obstacle(cib, order.resource, order.node, order.role, now):
+            if why := obstacle(self._observe().with_overrides(wanted), order.resource, order.node, order.role):
                 text = f"{order.resource} would not get to {order.node}: {why}. Nothing was changed; `hamgr why "
                 text += f"{order.resource} {order.node}` has more, `--anyway` moves it as soon as it can"
                 raise Refusal(text, Exit.ERROR)
@@ -114,7 +116,7 @@ class Orders:
         """Raises Refusal while a node has to be fenced: nothing is started before that, so what is stopped now stays
         down for as long as it takes, and that may be until a person comes."""
         cib, now = self._cib(), int(self._now())
-        if runs(cib, resource, now) and (fenced := foresee(cib, now).fenced):
+        if runs(cib, resource, now) and (fenced := foresee(self._observe()).fenced):
             text = f"{resource} would be down until {' and '.join(fenced)} has been fenced. Nothing was changed"
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
 
@@ -124,7 +126,7 @@ class Orders:
         cib, now = self._cib(), int(self._now())
         if not (used := self._foreign_uses(cib)):
             return
-        here, without, after = places(cib, now), foresee(cib, now), foresee(self._cib(overrides=wanted), now)
+        here, without, after = places(cib, now), foresee(self._observe()), self._foresee(wanted)
         for resource, why in used.items():
             stays = here.get(resource, {}).keys() & without.places.get(resource, {}).keys()
             if stays - after.places.get(resource, {}).keys():
@@ -137,7 +139,7 @@ class Orders:
         cib, now = self._cib(), int(self._now())
         if not (alone := unmanaged(cib, now)):
             return
-        without, after = foresee(cib, now).places, foresee(self._cib(overrides=wanted), now).places
+        without, after = foresee(self._observe()).places, self._foresee(wanted).places
         for name, node in alone:
             others = []
             for other in sorted(in_line_with(cib, [name], (Colocation,))):
@@ -181,9 +183,10 @@ class Orders:
         return api.Overridden(f"{but}: `hamgr status` says why" if still else "")
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
-        cib = self._cib(overrides=overrides)
-        places = foresee(cib, int(self._now())).places
-        return bool(roles_of(places, parts(cib, resource)))
+        return bool(roles_of(self._foresee(overrides).places, parts(self._cib(), resource)))
+
+    def _foresee(self, overrides: Overrides) -> Foresight:
+        return foresee(self._observe().with_overrides(overrides))
 
     def set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         """Set a node's attribute. Raises Refusal for those that have verbs, and for hamgr's own."""

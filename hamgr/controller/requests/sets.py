@@ -12,15 +12,13 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Clone, Primitive
 from hamgr.cib.records import replace
+from hamgr.cluster.overrides import Order, Overrides, Signature
+from hamgr.cluster.present import unmanaged
+from hamgr.cluster.tree import tree
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.parts import Parts
-from hamgr.controller.present import unmanaged
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.foresight import places
-from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.transition.followers import has_action
-from hamgr.controller.transition.rolling import unmanaged_with_master, unwatched_master
-from hamgr.controller.tree import tree
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import (
     CHECK_SWITCHOVER,
@@ -33,6 +31,8 @@ from hamgr.executor.sets import (
     is_kept_out,
     promotion_score,
 )
+from hamgr.planner.preview import places
+from hamgr.planner.replication.rolling import unmanaged_with_master, unwatched_master
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
 

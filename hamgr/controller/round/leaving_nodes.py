@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.removal import running_on, why_kept
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.nodes.removal import running_on, why_kept
 from hamgr.controller.parts import Parts
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from hamgr.cluster.membership import UP, Limits, MembershipState, NodeView, judge_all
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import UP, Limits, MembershipState, NodeView, judge_all
 from hamgr.controller.parts import Parts
 from hamgr.controller.round.witnesses import Witnesses
 from hamgr.fencer.level_table import spec_of

@@ -1,44 +1,42 @@
-"""Asking the scheduler: when it is time to, what it is asked about, and the transition that comes of its answer."""
+"""The controller's side of planning: it observes, has the planner decide, persists the result and starts a run."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections import deque
+from dataclasses import replace
 
 import structlog
 
 from hamgr.cib import history
-from hamgr.cib.model import Cib, ResourceHistory
-from hamgr.controller.apart import NotYet, at_once
+from hamgr.cib.model import ResourceHistory
+from hamgr.cluster.membership import MembershipState
+from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.round.set_rules import SetRules
+from hamgr.controller.round.running import RunningActions
 from hamgr.controller.round.start_rules import StartRules
-from hamgr.controller.round.timing import PROBED, Timing
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
-from hamgr.controller.transition.decisions import describe, facts
 from hamgr.controller.transition.followers import followed
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.one_action import alone
-from hamgr.controller.transition.probing import is_probe
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
-from hamgr.controller.transition.standbys import may_stay
-from hamgr.controller.transition.unfinished_starts import after_unfinished_starts
 from hamgr.kube.objects import pod_name
-from hamgr.scheduler import schedule
+from hamgr.planner.actions import is_probe
+from hamgr.planner.admission.stage import PROBED
+from hamgr.planner.decisions import describe, facts
+from hamgr.planner.parked_starts import may_stay
+from hamgr.planner.placement.containment import powers_off
+from hamgr.planner.result import Plan
+from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
-from hamgr.scheduler.unpack.status import read_options
 
 _ONCE_MORE = "what was refused may be possible now"
+_SNAPSHOTS_KEPT = 10
 _AFTER_PROBES_S = 1.0  # as a rule the transition has ended by itself before
 
 log = structlog.get_logger(__name__)
-
-
-class SchedulerFailed(Exception):
-    """The scheduler could not answer; it is asked again when something is new."""
 
 
 class Scheduling:
@@ -52,6 +50,7 @@ class Scheduling:
         start_rules: StartRules,
         refusals: Refusals,
         standby_preference: StandbyPreference,
+        waiting: Waiting,
     ) -> None:
         self._parts = parts
         self._fences = fences
@@ -59,13 +58,14 @@ class Scheduling:
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
         self._recorder = parts.recorder
-        self._answers = parts.answers
+        self._planner = parts.planner
         self._history_repair = history_repair
         self._start_rules = start_rules
         self._refusals = refusals
         self._standby_preference = standby_preference
-        self._set_rules = SetRules(parts, refusals, self._schedule)
-        self._timing = Timing(parts, refusals)
+        self._waiting = waiting
+        self._running = RunningActions(parts)
+        self.recent: deque[tuple[int, Snapshot]] = deque(maxlen=_SNAPSHOTS_KEPT)  # with their transitions' numbers
         self._began = parts.clock()
         self._is_first = not parts.cluster_state.transitions  # nobody has led this cluster to anything yet
         self._asked_at = float("-inf")
@@ -76,9 +76,9 @@ class Scheduling:
     def is_due(self) -> bool:
         """Whether the scheduler has to be asked now."""
         if self._waits_for_first_members():
-            self._answers.forget()
+            self._planner.forget()
             return False
-        if self._answers.pending:
+        if self._planner.pending:
             return False
         waited_s = self._parts.clock() - self._asked_at
         if self._refusals.take_due():
@@ -100,38 +100,82 @@ class Scheduling:
             return False
         return not any(is_probe(run.actions[each]) for each in run.graph.waiting | run.graph.in_flight)
 
-    def ask(self) -> TransitionRun | None:
-        """Ask the scheduler. None: nothing is to be begun. Raises NotYet, and SchedulerFailed, which was told then."""
+    def observe(self) -> Snapshot:
+        """Return the planner's input as it is now."""
+        fences, nodes = self._fences.running, self._cluster.nodes
+        activity = replace(
+            self._standby_preference.observe(),
+            running=self._running.observe(),
+            redefined=self._history_repair.find_redefined(),
+            bans=self._start_rules.list_bans(),
+            recheck_waits=self._waiting.is_in_doubt,
+            spare_nodes=self._parts.observations.list_alive().difference(nodes),
+            node_fences=frozenset(each.target.node for each in fences if each.target.pods is None),
+            pod_fences=frozenset(each.target.node for each in fences if each.target.pods is not None),
+            power_fenced=frozenset(node for node in nodes if powers_off(self._fences.config, node)),
+            fence_back_off=self._start_rules.backed_off,
+            refused=self._refusals.pending,
+            resting=self._refusals.resting,
+            kept_role=self._refusals.kept_their_role,
+        )
+        return self._cluster.take_snapshot(activity)
+
+    def decide(self) -> bool:
+        """Plan, and set `Transitions.run` if anything can begin. Return False if there is no plan yet."""
         self._asked_at = self._parts.clock()
-        fenced = self._fenced_here()
-        self._history_repair.settle(self._transitions.left_operations, fenced)
+        self._history_repair.settle(self._transitions.left_operations, self._fenced_here())
         self._follow_roles()
+        intervals = (
+            self._cluster.options().duration_ms("cluster-recheck-interval") / 1000,
+            self._parts.settings.recheck_s,
+        )
+        self._recheck_s = min(filter(None, intervals), default=0.0)
         try:
-            transition, limits = self._last_answer()
-        except NotYet:
-            self._standby_preference.take_back()
-            self._transitions.stay_wanted()
-            raise
+            snapshot = self.observe()
+            plan = self._planner.poll(snapshot)
         except Exception:  # the next leader would fare no better: go on watching, ask again when something is new
             log.exception("scheduler_failed")
             text = "the scheduler has failed: nothing new is begun; the log says why"
             self._recorder.emit("scheduler_failed", text, level="error")
-            self._settle()
-            raise SchedulerFailed from None
-        why = self._settle()
-        self._transitions.last = transition
-        self._refusals.settle(transition)
-        self._timing.note_answer(transition)
-        if not _is_something(transition):
-            log.debug("nothing_to_do", why=why)
-            return None
-        unknown = fenced - {action.node for action in transition.actions if action.task == "stonith"}
-        return self._begin(self._timing.ordered(transition), unknown, limits, why)
+            self._settle(None)
+            return False
+        if plan is None:
+            self._transitions.stay_wanted()
+            return False
+        why = self._settle(plan)
+        self._persist(plan)
+        if _is_something(plan.runnable):
+            self._transitions.run = run = self._begin(plan, why)
+            self.recent.append((run.number, snapshot))
+        else:
+            log.debug("all_has_to_wait" if _is_something(plan.transition) else "nothing_to_do", why=why)
+        return True
 
-    def foresee(self, cib: Cib) -> Transition:
-        """What the scheduler would have done about this, with all that would have to wait; nothing begins."""
-        self._start_rules.settle(at_once(self._cluster.time()))
-        return self._timing.ordered(schedule(cib, self._cluster.time()))
+    def _persist(self, plan: Plan) -> None:
+        self._cluster_state.adopt(plan.records)
+        self._announce(plan)
+        self._transitions.plan = plan
+        if plan.wanted_waits is not None:
+            self._waiting.keep(plan.wanted_waits)
+        self._refusals.want(plan.wanted_demotions)
+        self._refusals.settle(plan.transition)
+        if plan.poll:
+            self._refusals.look_again()
+        self._running.note_planned(plan.transition)
+
+    def _announce(self, plan: Plan) -> None:
+        for resource, node in plan.assumed_running:
+            text = (
+                f"{resource} may still run on {node}, where its stop has failed, and its definition has changed since: "
+                "it is stopped as it was started"
+            )
+            self._recorder.emit("operation_unknown", text, node=node, resource=resource)
+        for wait in (each for each in plan.violations if each not in self._transitions.violations):
+            self._recorder.emit(
+                "plan_violation", str(wait), level="error", node=wait.node, resource=wait.resource, rule=wait.code
+            )
+        if (reasons := tuple(wait.reason for wait in plan.postponed)) != self._transitions.waiting_restarts:
+            log.info("restarts_wait", why=reasons)
 
     def begin_alone(self, transition: Transition, action: GraphAction, why: str) -> TransitionRun:
         """A run of one action out of a transition; the scheduler is asked again after it."""
@@ -142,46 +186,21 @@ class Scheduling:
 
     def run_of(self, transition: Transition, why: str) -> TransitionRun:
         """A transition to be carried out from now on."""
-        limits = Limits.of(read_options(self._cluster.cib(), int(self._parts.now())))
-        return self._run(self._cluster_state.next_transition(), transition, transition, limits, why)
+        return self._run(self._cluster_state.next_transition(), transition, transition, why)
 
-    def _run(self, number: int, walked: Transition, whole: Transition, limits: Limits, why: str) -> TransitionRun:
+    def _run(self, number: int, walked: Transition, whole: Transition, why: str) -> TransitionRun:
+        limits = Limits.of(self._cluster.options())
         run = TransitionRun.of(number, walked, self._parts.clock(), why, self._parts.leader_id, limits)
         started = {pod_name(action.resource, action.node) for action in walked.actions if action.task == "start"}
         run.planned = may_stay(whole, self._cluster.configured, self._cluster.agents)
         run.may_stay = tuple(name for name in run.planned if name in started)
         return run
 
-    def _settle(self) -> str:
-        """Why the scheduler was asked; that is settled now."""
-        self._answers.forget()
-        self._standby_preference.settle()
+    def _settle(self, plan: Plan | None) -> str:
+        """Return why a plan was wanted, and clear those reasons."""
+        self._planner.forget()
+        self._standby_preference.note_plan(plan)
         return self._transitions.take_reasons()
-
-    def _last_answer(self) -> tuple[Transition, Limits]:
-        """An answer may lead to a change of the records, and so to another one. Raises NotYet."""
-        self._start_rules.end_unwanted_waits()
-        self._standby_preference.draw_the_failed()
-        transition, limits = self._answer()
-        while self._standby_preference.prefer_standbys(transition):  # one that is drawn may push another one off
-            transition, limits = self._answer()
-        if self._standby_preference.probe_running_standbys(transition):
-            transition, limits = self._answer()
-        if self._history_repair.keep(transition.actions):
-            transition, limits = self._answer()
-        cib, companions = self._timing.question(), self._cluster.companions
-        return after_unfinished_starts(cib, transition, self._schedule, companions), limits
-
-    def _schedule(self, cib: Cib) -> Transition:
-        return self._answers.of(schedule, cib)
-
-    def _answer(self) -> tuple[Transition, Limits]:
-        self._start_rules.settle(self._answers.of)
-        cib = self._timing.question()
-        options = read_options(cib, int(self._parts.now()))
-        intervals = options.duration_ms("cluster-recheck-interval") / 1000, self._parts.settings.recheck_s
-        self._recheck_s = min(filter(None, intervals), default=0.0)
-        return self._set_rules.applied(cib, self._schedule(cib)), Limits.of(options)
 
     def _follow_roles(self) -> None:
         """Have each member without roles on record in the role of its group."""
@@ -200,11 +219,8 @@ class Scheduling:
             if history.was_started_since(entry, op) and (entry.id, node, op.interval_ms) not in begun:
                 self._parts.executor.cancel_recurring(entry.id, op.operation, op.interval_ms, node)
 
-    def _begin(self, whole: Transition, fenced: Collection[str], limits: Limits, why: str) -> TransitionRun | None:
-        walked, then = self._timing.for_now(whole, fenced)
-        if not _is_something(walked):
-            log.debug("all_has_to_wait", why=why)
-            return None
+    def _begin(self, plan: Plan, why: str) -> TransitionRun:
+        walked, then = plan.runnable, plan.replan
         if then:
             self._transitions.ask_again(then)
         if why == _ONCE_MORE and walked.summary == self._decided:
@@ -213,10 +229,10 @@ class Scheduling:
         self._probing = number if then == PROBED else self._probing
         self._recorder.emit("transition", f"transition {number}: {why}", number=number)
         for line in walked.summary:
-            told = facts(line, self._cluster.cib())
+            told = facts(line, plan.cib)
             self._recorder.emit("decision", describe(line), resource=line.resource, node=line.node or line.dest, **told)
-        self._timing.note_begun(walked)
-        return self._run(number, walked, whole, limits, why)
+        self._running.note_begun(walked)
+        return self._run(number, walked, plan.transition, why)
 
     def _waits_for_first_members(self) -> bool:
         join_wait_s = self._parts.settings.join_wait_s

@@ -1,4 +1,4 @@
-"""Where resources are not started for the time being: settled before the scheduler is asked, and kept on record."""
+"""Observes where resources must not start, and asks for a new plan when that changes."""
 
 from __future__ import annotations
 
@@ -6,25 +6,20 @@ from collections.abc import Mapping
 from typing import Any
 
 from hamgr.cib.durations import parse_ms
-from hamgr.controller.apart import Ask
+from hamgr.cluster.membership import UP
+from hamgr.cluster.node_rules import NodeRule
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
-from hamgr.controller.fencing.containment import find_backed_off, find_unfenceable_failures
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import UP
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import (
-    WAITS,
+from hamgr.kube.nodes import drivers_of
+from hamgr.planner.placement.containment import find_backed_off
+from hamgr.planner.placement.node_bans import (
     fence_rules,
     kubelet_rules,
-    located,
     node_rules,
     tolerations_of,
-    while_another_can,
 )
-from hamgr.controller.placement.spread import with_closed_nodes
-from hamgr.kube.nodes import drivers_of
-from hamgr.scheduler import schedule
 
 
 class StartRules:
@@ -40,13 +35,12 @@ class StartRules:
         self._transitions = parts.transitions
         self._observations = parts.observations
         self._now = parts.now
-        self._answers = parts.answers
         self._waiting = waiting
         self._disks = disks
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
         self._drivers: object = None
         self._no_kubelet: set[str] = set()
-        self._backed_off: dict[str, str] = {}
+        self.backed_off: dict[str, str] = {}
 
     def look_at_nodes(self) -> None:
         """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
@@ -73,32 +67,19 @@ class StartRules:
     def _update_back_off(self) -> None:
         assert self._cluster.file is not None
         interval_s = parse_ms(self._cluster.file.fencing.fence_loop_interval) / 1000
-        before, self._backed_off = self._backed_off, find_backed_off(self._fences.records, self._now(), interval_s)
-        for resource in sorted(before.keys() - self._backed_off.keys()):
+        before, self.backed_off = self.backed_off, find_backed_off(self._fences.records, self._now(), interval_s)
+        for resource in sorted(before.keys() - self.backed_off.keys()):
             self._transitions.ask_again(f"the pause between fences for {resource} is over")
 
-    def settle(self, ask: Ask) -> None:
-        """Put on record where resources are not started for the time being. Raises what `ask` raises."""
+    def list_bans(self) -> tuple[NodeRule, ...]:
+        """Return all bans. The planner lifts those that would leave a resource without a node."""
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
         kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
         kept_off += kubelet_rules(cib, self._without_kubelet())
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
-        unfenced = [state for state in cib.node_states if state.name not in fenced]
-        blocked = find_unfenceable_failures(
-            unfenced, self._cluster.configured, self._cluster.agents, self._fences.config, self._backed_off
-        )
-        rules = (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off, *blocked)
-        now, before = int(self._now()), self._cluster_state.rules
-        self._cluster_state.set_rules(with_closed_nodes(cib, while_another_can(cib, rules, ask), before, now, ask))
-
-    def end_unwanted_waits(self) -> None:
-        """After an order: what would not be started anyway waits for nothing. Raises NotYet."""
-        if self._waiting.is_in_doubt:
-            others = [rule for rule in self._cluster_state.rules if rule.code != WAITS]
-            transition = self._answers.of(schedule, located(self._cluster.cib(ruled=False), others))
-            self._waiting.keep({action.resource for action in transition.actions if action.task == "start"})
+        return (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
 
     def _without_kubelet(self) -> set[str]:
         return {node for node in self._cluster.nodes if self._is_up(node) and self._observations.host(node).kubelet}

@@ -15,9 +15,9 @@ from math import inf
 
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Primitive
+from hamgr.cluster.tree import values_of
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.last_start import recorded_params
-from hamgr.controller.tree import values_of
 from hamgr.executor.agent import GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult

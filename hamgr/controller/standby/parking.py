@@ -28,17 +28,15 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, Cib, Location, Primitive
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.membership import UP, MembershipState
+from hamgr.cluster.pod_specs import Source, source_of
+from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.apart import Submit
-from hamgr.controller.disks.pod_specs import source_of
-from hamgr.controller.disks.workloads import Source
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement import preference_rule
 from hamgr.controller.standby.room import Room
 from hamgr.controller.state.in_flight import PARK
-from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import UnknownAgent
@@ -78,6 +76,7 @@ from hamgr.kube.volumes import (
     is_for_one_node,
     volume_of,
 )
+from hamgr.planner.placement import parked_marks
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction
 
@@ -118,8 +117,12 @@ def successors(cib: Cib, node: str, now: datetime, full: Collection[str] = ()) -
     second = _starts(replace(cib, constraints=(*cib.constraints, *bans)), node, now)
     drawn = {resource: second[resource].node for resource in crowded if resource in second}
     for resource, there in drawn.items():
-        cib = history.with_node_state(cib, preference_rule.mark(history.node_state(cib, there), resource))
-    staying = preference_rule.staying(preference_rule.drawn(cib), drawn, now) if drawn else ()
+        cib = history.with_node_state(cib, parked_marks.mark(history.node_state(cib, there), resource))
+    staying = (
+        parked_marks.find_lasting_marks(parked_marks.add_mark_locations(cib), drawn, int(now.timestamp()))
+        if drawn
+        else ()
+    )
     return best | {resource: second[resource] for resource in staying}
 
 

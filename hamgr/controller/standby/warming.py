@@ -12,8 +12,8 @@ from collections.abc import Callable
 from hamgr.controller.parts import Parts
 from hamgr.controller.standby.preference import Standbys
 from hamgr.controller.transition.run import TransitionRun
-from hamgr.controller.transition.standbys import planned_moves, stops_to_hold
 from hamgr.kube.objects import pod_name
+from hamgr.planner.parked_starts import planned_moves, stops_to_hold
 from hamgr.scheduler.transition import GraphAction
 
 _PATIENCE_S = 25.0  # the kubelet of a node that is just back tidies up first

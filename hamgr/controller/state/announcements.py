@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 import structlog
 
 from hamgr.api.events import Event
-from hamgr.controller.state.cluster_state import NODES, OVERRIDES
+from hamgr.cluster.state import NODES, OVERRIDES
 from hamgr.store.eventlog import EVENTS
 from hamgr.store.values import Json, Snapshot
 

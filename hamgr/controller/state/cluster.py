@@ -15,14 +15,18 @@ from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
+from hamgr.cluster.homes import Homes, homes_of, started_in
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import ClusterState
+from hamgr.cluster.tree import Configured, attributes_of
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.memo import Memo
-from hamgr.controller.state.cluster_state import ClusterState
-from hamgr.controller.state.homes import Homes, homes_of, started_in
-from hamgr.controller.state.overrides import Overrides
-from hamgr.controller.tree import Configured, attributes_of
 from hamgr.kube.objects import home_of
+from hamgr.planner.placement.assembly import Assembler
+from hamgr.planner.published import infer_activity
+from hamgr.planner.snapshot import Activity, Snapshot
+from hamgr.planner.stages import plan_placement
 from hamgr.scheduler.state.settings import ClusterOptions
 from hamgr.scheduler.unpack.status import read_options
 
@@ -34,6 +38,8 @@ class Cluster:
         """me: this node's name. now: seconds since the epoch."""
         self._state = state
         self._me = me
+        self._assembler = Assembler(me)
+        self._cibs = {ruled: Memo[Cib]() for ruled in (True, False)}
         self._now = now
         self._configured_homes: Homes = frozenset()
         self._options, self._homes = Memo[ClusterOptions](), Memo[Homes]()
@@ -74,12 +80,21 @@ class Cluster:
     # --- for the scheduler -------------------------------------------------------------------------------------------
 
     def cib(self, *, ruled: bool = True, overrides: Overrides | None = None) -> Cib:
-        """Configuration and recorded state, for the scheduler. Parameters as in `ClusterState.assemble`, and
-        `supposing`."""
+        """The scheduler's input: the same object until something changes.
+
+        ruled: with the recorded node rules. overrides: in place of those in force, with the rules settled for them.
+        """
         assert self.configuration is not None
+        configuration, records = self.configuration, self._state.records
         if overrides is not None:
-            return self._state.supposing(self.configuration, self._me, int(self._now()), overrides)
-        return self._state.assemble(self.configuration, self._me, ruled=ruled)
+            return plan_placement(self.take_snapshot(infer_activity(records)).with_overrides(overrides)).cib
+        rules = records.rules if ruled else ()
+        return self._cibs[ruled].of(
+            (configuration, records), lambda: self._assembler.assemble(configuration, records, rules)
+        )
+
+    def take_snapshot(self, activity: Activity) -> Snapshot:
+        return Snapshot(self.configured, self.agents, self._state.records, activity, self._me, int(self._now()))
 
     def options(self) -> ClusterOptions:
         """The cluster options in force. Asked for with each result, so nothing else of the cluster is put together."""

@@ -9,7 +9,7 @@ from typing import Any
 import structlog
 
 from hamgr.api.events import Event
-from hamgr.controller.state.cluster_state import WriteQueue
+from hamgr.cluster.state import WriteQueue
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.records import FenceRecord, Outcome

@@ -9,8 +9,8 @@ from functools import partial
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import ResourceHistory
-from hamgr.controller.nodes.membership import UP
-from hamgr.controller.state.cluster_state import ClusterState
+from hamgr.cluster.membership import UP
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.state.event_recorder import EventRecorder
 from hamgr.executor.sets import without_attributes
 from hamgr.scheduler.transition import GraphAction
@@ -101,34 +101,15 @@ class HistoryRepair:
             if self._is_resumed(node, entry) and self._findable(entry) and not history.is_outdated(state, entry.id)
         }
 
-    def keep(self, actions: Collection[GraphAction]) -> bool:
-        """Have on record as running what a transition would take off the records though nobody has looked for it. True:
-        there was such an instance, and the scheduler has to be asked again.
-
-        Its stop has failed, and that has expired before its node was fenced. The scheduler knows nothing of it then: it
-        has it looked for, by a definition that has changed, or its history deleted, and others started in its place.
-        """
-        stopped = {(action.entry, action.node) for action in actions if action.task == "stop"}
-        forgotten = {
-            (action.entry, action.node)
-            for action in actions
-            if action.kind == "rsc" and action.task in ("monitor", "delete") and not action.interval_ms
-        }
-        kept = [
+    def find_redefined(self) -> frozenset[tuple[str, str]]:
+        """Return (instance, node) of what may run, but would not be found by a probe with its current definition."""
+        return frozenset(
             (entry.id, node)
             for node in self._cluster_state.memberships
             for entry in self._cluster_state.state(node).resources
-            if (entry.id, node) in forgotten - stopped and entry.started is not None
-            if history.is_active(entry) and not history.is_unsure(entry) and not self._findable(entry)
-        ]
-        for resource, node in kept:
-            self._cluster_state.update(node, partial(history.doubt, resource=resource, findable=False))
-            text = (
-                f"{resource} may still run on {node}, where its stop has failed, and its definition has changed since: "
-                "it is stopped as it was started"
-            )
-            self._recorder.emit("operation_unknown", text, node=node, resource=resource)
-        return bool(kept)
+            if entry.started is not None and history.is_active(entry)
+            if not history.is_unsure(entry) and not self._findable(entry)
+        )
 
     def _forget_pending(self, node: str, under_way: Collection[str] = ()) -> None:
         before = self._cluster_state.state(node)

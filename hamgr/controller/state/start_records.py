@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState
 from hamgr.controller.state.cluster import Cluster
-from hamgr.controller.state.cluster_state import ClusterState
 from hamgr.controller.transition.last_start import completed, is_findable
 from hamgr.executor.registry import Registry
 

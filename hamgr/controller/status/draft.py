@@ -23,21 +23,21 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Location, OpRecord, Ticket, TicketConstraint
 from hamgr.cib.scores import INFINITY
 from hamgr.clock import is_date
+from hamgr.cluster.bars import Bars, bar_id
+from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.homes import Homes
+from hamgr.cluster.present import present
+from hamgr.cluster.tree import values_of
 from hamgr.controller.disks.disks import Disks
-from hamgr.controller.placement.bars import Bars, bar_id
-from hamgr.controller.placement.node_constraints import is_ours
-from hamgr.controller.present import present
 from hamgr.controller.standby.parking import is_warm
-from hamgr.controller.state.homes import Homes
-from hamgr.controller.transition.beside import without_past_failures
-from hamgr.controller.transition.disk_order import MAKE_PODS
-from hamgr.controller.tree import values_of
 from hamgr.executor.ocf import rc_text, status_text
 from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_RESOURCE, POD, Obj, home_of, instance_of, is_terminating
 from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
+from hamgr.planner.placement.node_bans import is_ours
+from hamgr.planner.placement.stage import drop_repaired_failures
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
 from hamgr.scheduler.state.entities import Node, Resource
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -72,7 +72,7 @@ class Draft:
         cib, begun = self.cib, self.begun
         if cib is None:
             return begun
-        work = present(without_past_failures(cib, self.in_flight), self.now)
+        work = present(drop_repaired_failures(cib, self.in_flight), self.now)
         pending = {action.resource: _DOING[action.task] for action in reversed(self.in_flight) if action.task in _DOING}
         seen = {node.name: node for node in begun.nodes}
         leaves = [leaf for rsc in work.resources for leaf in rsc.leaves()]

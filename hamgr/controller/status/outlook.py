@@ -19,11 +19,11 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.present import present
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.spread import spread
-from hamgr.controller.present import present
 from hamgr.controller.status.insight import Stranded
+from hamgr.planner.placement.spread import spread_replicas
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, accounts_of
 from hamgr.scheduler.state.constants import PROMOTED
@@ -61,7 +61,7 @@ def stranded_without(cib: Cib, configuration: Cib, node: str, now: int) -> dict[
 
 def _without(cib: Cib, node: str) -> Cib:
     states = tuple(history.member_fenced(state) if state.name == node else state for state in cib.node_states)
-    return spread(replace(cib, node_states=states))
+    return spread_replicas(replace(cib, node_states=states))
 
 
 def _at_its_best(configuration: Cib) -> Cib:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from hamgr.api.status import ActionStatus
-from hamgr.controller.transition.graph import nearest, with_what_waits
+from hamgr.cluster.graph import nearest, with_what_waits
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.scheduler.transition import GraphAction
 

@@ -14,14 +14,14 @@ import structlog
 from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict, some_of
 from hamgr.cib import history
+from hamgr.cluster.fence_targets import claims
+from hamgr.cluster.membership import UP, MembershipState
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.node_rules import CLOSED, NO_DRIVER, NO_FENCE, SHARED, WAITS
 from hamgr.controller.apart import Submit
-from hamgr.controller.fencing.targets import claims
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
-from hamgr.controller.memo import Memo
-from hamgr.controller.nodes.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
-from hamgr.controller.placement.node_constraints import CLOSED, NO_DRIVER, NO_FENCE, SHARED, WAITS
 from hamgr.controller.status.draft import Draft, time_text
 from hamgr.controller.status.health import assess
 from hamgr.controller.status.insight import Insight
@@ -430,6 +430,9 @@ class Reporter:
             yield Finding("kept-off", f"{why}: {some_of(resources)} will not be started there while another node can")
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
+        for wait in self._transitions.violations:
+            text = f"{wait}. hamgr blocked an unsafe action in its own plan: attach `hamgr report` to a bug report"
+            yield Finding("plan-violation", text, resource=wait.resource, node=wait.node)
         for node in self._cluster.nodes:
             state = self._cluster_state.state(node)
             due = [e.id for e in state.resources if history.is_active(e) and history.was_made_outdated(e)]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from hamgr.controller.transition.run import TransitionRun
+from hamgr.planner.result import Plan, Wait
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _BY_THE_CLOCK = "the time has come to look again"
@@ -14,10 +15,24 @@ class Transitions:
     def __init__(self) -> None:
         self.run: TransitionRun | None = None  # None: no transition is under way
         self.left: tuple[TransitionRun, ...] = ()  # earlier ones, of which operations have not ended
-        self.last: Transition | None = None  # what the scheduler has answered last
-        self.waiting_restarts: tuple[str, ...] = ()  # why restarts and switchovers of replicated sets wait
+        self.plan: Plan | None = None  # the newest
         self.changes = 0  # how often something happened that the scheduler had to see
         self._reasons: list[str] = ["a new leader"]
+
+    @property
+    def last(self) -> Transition | None:
+        """All actions of the newest plan, including those that wait."""
+        return None if self.plan is None else self.plan.transition
+
+    @property
+    def waiting_restarts(self) -> tuple[str, ...]:
+        """Why restarts and switchovers of replicated sets wait."""
+        return () if self.plan is None else tuple(wait.reason for wait in self.plan.postponed)
+
+    @property
+    def violations(self) -> tuple[Wait, ...]:
+        """The actions that an invariant blocks."""
+        return () if self.plan is None else self.plan.violations
 
     @property
     def idle(self) -> bool:

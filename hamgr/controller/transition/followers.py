@@ -14,7 +14,7 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Agent, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
-from hamgr.controller.tree import Configured
+from hamgr.cluster.tree import Configured
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.executor.registry import Registry, UnknownAgent

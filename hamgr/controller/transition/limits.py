@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from hamgr.cib.options import Values
-from hamgr.controller.transition.probing import is_probe
+from hamgr.planner.actions import is_probe
 from hamgr.scheduler.transition import GraphAction
 
 _MIGRATIONS = ("migrate_to", "migrate_from")

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from hamgr.cib.instances import base_of
-from hamgr.controller.transition.graph import with_what_precedes
+from hamgr.cluster.graph import with_what_precedes
 from hamgr.scheduler.transition import GraphAction, Transition
 
 _BELONG_TO_IT = ("cancel", "notify")  # monitors of the role that ends, and what the other instances are told

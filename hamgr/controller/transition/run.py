@@ -9,7 +9,7 @@ from hamgr.api.status import some_of
 from hamgr.cib import history
 from hamgr.cib.digest import restart_digest
 from hamgr.cib.history import Result
-from hamgr.controller.transition.graph import TransitionGraph
+from hamgr.cluster.graph import TransitionGraph
 from hamgr.controller.transition.limits import Limits
 from hamgr.executor.executor import ENDS_MONITORS
 from hamgr.executor.operations import OpResult

@@ -8,7 +8,7 @@ from typing import Any
 
 import structlog
 
-from hamgr.controller.state.homes import HOMES, Homes, from_json, others_among
+from hamgr.cluster.homes import HOMES, Homes, from_json, others_among
 from hamgr.kube.objects import is_instance, uid_of
 from hamgr.store.store import Store
 

@@ -46,7 +46,7 @@ BUGS: Mapping[str, Bug] = {
     "promotion-before-the-fence": Bug(
         (
             Change(
-                "hamgr/controller/transition/graph.py",
+                "hamgr/cluster/graph.py",
                 "        for first, then in edges:\n",
                 "        free = {action.id for action in actions if getattr(action, 'task', '') == 'promote'}\n"
                 "        for first, then in (edge for edge in edges if edge[1] not in free):\n",

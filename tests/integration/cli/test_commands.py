@@ -18,8 +18,8 @@ from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli.group import hamgr
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.main import main
-from hamgr.controller.state.cluster_state import OVERRIDES
-from hamgr.controller.state.overrides import Overrides
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import OVERRIDES
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, Proof, StepTime, Target, new_record

@@ -12,10 +12,10 @@ from fixtures.leader_world import FILE, SPECS, World
 from fixtures.waiting import wait_until
 
 from hamgr.controller.configuration.config_map import ConfigMapSource
-from hamgr.controller.configuration.judgement import ANNOTATION, fingerprint
 from hamgr.controller.signals.kube_events import KubeEvents
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import CONFIG_MAP, EVENT
+from hamgr.planner.gitops import ANNOTATION, fingerprint
 from hamgr.store import Store, StoreConfig
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import Revision, current, history

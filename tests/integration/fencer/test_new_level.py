@@ -10,8 +10,8 @@ from fixtures.contributing import new_file
 from fixtures.fence_world import MemoryRecords, World
 from fixtures.waiting import wait_until
 
+from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.load import load_yaml
-from hamgr.controller.fencing.levels import fencing_config
 from hamgr.fencer import levels
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.fencer import Fencer

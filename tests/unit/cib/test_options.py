@@ -16,11 +16,11 @@ from hamgr.cib.model import Cib
 from hamgr.cib.options import CLONE, CLUSTER, GROUP, OPERATION, PRIMITIVE, Option, Values
 from hamgr.cib.xml.document import load_xml
 from hamgr.cli.apply import notes
+from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.build.build import RESOURCE_DEFAULTS
 from hamgr.clusterfile.load import load_yaml
 from hamgr.clusterfile.options import why_unused
 from hamgr.clusterfile.resources import Operation
-from hamgr.controller.fencing.levels import fencing_config
 from hamgr.controller.fencing.priority_delay import priority_delay_s
 from hamgr.controller.transition.limits import Limits
 from hamgr.importer.convert import Translation

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hamgr.cib.model import Agent, Cib, Node, Primitive
 from hamgr.cli.overrides import listed
-from hamgr.controller.state.overrides import Overrides, Signature
+from hamgr.cluster.overrides import Overrides, Signature
 
 
 def test_each_has_who_when_until_when_and_the_way_back() -> None:

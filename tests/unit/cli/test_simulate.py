@@ -279,7 +279,7 @@ def test_a_live_cluster_is_configuration_and_record_together() -> None:
         f"state/nodes/{one.name}": Entry({**history.to_json(one), "standing": "member"}, 1, 1, 1) for one in states
     }
     snapshot = Snapshot("state/", 7, entries)
-    cib = live.recorded(snapshot).assemble(load_yaml(CLUSTER, "applied").to_cib(), "n1")
+    cib = live.Live({}, load_yaml(CLUSTER, "applied"), live.recorded(snapshot), "n1", 0).cib()
     transition, _, revised = answer(cib, datetime(2026, 1, 1, tzinfo=UTC))
     assert [(line.action, line.resource, line.dest or line.node) for line in transition.summary] == [
         ("start", "a", "n1")

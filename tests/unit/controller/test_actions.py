@@ -11,10 +11,10 @@ from fixtures.leader_world import REGISTRY, ModelEtcd, ModelLeadership, World
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent
+from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.settings import ControllerSettings
-from hamgr.controller.state.cluster_state import ClusterState, WriteQueue
 from hamgr.controller.transition.limits import Limits
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.executor.ocf import ExecStatus, Ocf

@@ -7,9 +7,9 @@ from typing import Any
 
 from hamgr.api.events import Event
 from hamgr.cib import history
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import NODES, ClusterState, WriteQueue
 from hamgr.controller.state.announcements import Announcements
-from hamgr.controller.state.cluster_state import NODES, ClusterState, WriteQueue
-from hamgr.controller.state.overrides import Overrides
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.values import Entry, Snapshot
 

@@ -10,7 +10,7 @@ from fixtures.leader_world import World, published_by, reporter_of
 
 from hamgr.cib import history
 from hamgr.cli.render.status import render_oneline, render_status
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.pods.audit import Kind, Known, Rule, audit
 
 FILE = """\

@@ -8,11 +8,12 @@ from typing import Any
 from fixtures.leader_world import REGISTRY, SPECS, World
 
 from hamgr.cib.model import Cib, Location
+from hamgr.cluster.bars import with_bars
+from hamgr.cluster.fence_targets import primitives
+from hamgr.cluster.pod_specs import claims_used, find_bars
+from hamgr.cluster.state import STATE, recorded
 from hamgr.clusterfile.load import load_yaml
-from hamgr.controller.disks.pod_specs import claims_used, find_bars
-from hamgr.controller.fencing.targets import primitives
-from hamgr.controller.placement.bars import with_bars
-from hamgr.controller.state.cluster_state import STATE, recorded
+from hamgr.planner.placement.assembly import Assembler
 
 HEAD = "cluster: shop\nnodes: [n1, n2, n3]\nfencing: {levels: [volume]}\nresources:\n"
 LENT = ("default", "statefulset/web")
@@ -84,6 +85,6 @@ def test_the_leader_and_a_simulation_of_the_running_cluster_see_the_same() -> No
     world.settle()
     assert world.where("db") != ["n1"]
     assert world.cluster.configuration is not None
-    live = recorded(world.etcd.snapshot(STATE)).assemble(world.cluster.configuration, "n1")
+    live = Assembler("n1").assemble(world.cluster.configuration, recorded(world.etcd.snapshot(STATE)).records, ())
     assert live.constraints == world.cluster.cib().constraints
     assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in live.constraints}

@@ -6,8 +6,8 @@ import pytest
 from fixtures.leader_world import POWER_FENCING, World, cluster_file
 
 from hamgr.cib.model import Agent, NodeState, OpRecord, ResourceHistory, Started
-from hamgr.controller.transition.beside import Busy, beside, busy_with
-from hamgr.controller.tree import Configured
+from hamgr.cluster.tree import Configured
+from hamgr.planner.admission.running import Busy, defer_conflicts, find_busy
 from hamgr.scheduler.transition import GraphAction, Transition
 
 FILE = """\
@@ -46,7 +46,7 @@ def act(task: str, resource: str, node: str = "n1", number: int = 1, **more: obj
     ],
 )
 def test_what_belongs_with_an_operation_under_way_waits_for_it(task: str, waits: set[str]) -> None:
-    busy = busy_with([act(task, "db")], (), (), CONFIGURED)
+    busy = find_busy([act(task, "db")], (), (), CONFIGURED)
     assert {name for name in CONFIGURED.primitives if busy.concerns(act("start", name, "n2"))} == waits
 
 
@@ -63,7 +63,7 @@ def test_what_belongs_with_an_operation_under_way_waits_for_it(task: str, waits:
     ],
 )
 def test_only_what_needs_it_or_is_needed_by_it_waits(more: str, waits: bool) -> None:
-    busy = busy_with([act("stop", "db")], (), (), Configured.of(cluster_file(f"{FILE}{more}\n").to_cib()))
+    busy = find_busy([act("stop", "db")], (), (), Configured.of(cluster_file(f"{FILE}{more}\n").to_cib()))
     assert busy.concerns(act("start", "web", "n2")) is waits
 
 
@@ -71,7 +71,7 @@ def test_what_uses_the_disk_of_something_that_is_being_stopped_waits() -> None:
     """It may be gone from the file, or have another disk there now."""
     started = Started(DUMMY, {"claim": "data", "namespace": "db"})
     entry = ResourceHistory("old", DUMMY, (OpRecord("stop", op_status=-1),), started=started)
-    busy = busy_with([act("stop", "old")], (), [NodeState("n1", resources=(entry,))], CONFIGURED)
+    busy = find_busy([act("stop", "old")], (), [NodeState("n1", resources=(entry,))], CONFIGURED)
     assert busy.concerns(act("start", "web", "n2", params={"claim": "data", "namespace": "db"}))
     assert not busy.concerns(act("start", "web", "n2", params={"claim": "data", "namespace": "other"}))
 
@@ -79,9 +79,9 @@ def test_what_uses_the_disk_of_something_that_is_being_stopped_waits() -> None:
 def test_what_waits_for_something_left_out_is_left_out_as_well() -> None:
     stop, start, other = act("stop", "db", number=1), act("start", "app", number=2), act("start", "web", number=3)
     transition = Transition((stop, start, other), ((1, 2), (2, 4)))
-    left = beside(transition, Busy(resources=frozenset({"db"})))
+    left = defer_conflicts(transition, Busy(resources=frozenset({"db"})))
     assert (left.actions, left.edges) == ((other,), ())
-    assert beside(transition, Busy(resources=frozenset({"proxy"}))) is transition
+    assert defer_conflicts(transition, Busy(resources=frozenset({"proxy"}))) is transition
 
 
 def test_a_fence_waits_for_no_operation() -> None:

@@ -7,9 +7,9 @@ from typing import Any
 
 from fixtures.leader_world import World
 
+from hamgr.cluster.fence_targets import PodTarget
 from hamgr.controller.disks.care import DiskCare
 from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.fencing.targets import PodTarget
 from hamgr.executor.agent import Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import ExecStatus, Ocf

@@ -6,14 +6,14 @@ import textwrap
 
 import pytest
 
-from hamgr.clusterfile.load import ClusterFile, load_yaml
-from hamgr.controller.disks.claims import (
+from hamgr.cluster.claims import (
     doubled_parameters,
     loose_disks,
     readers_beside_writers,
     refused_disks,
     refused_sharing,
 )
+from hamgr.clusterfile.load import ClusterFile, load_yaml
 from hamgr.executor.registry import Registry
 
 TEMPLATE = (

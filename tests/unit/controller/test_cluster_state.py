@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from types import MappingProxyType
 from typing import Any
 
@@ -11,9 +12,10 @@ import pytest
 from hamgr.cib import history, rules
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, Cib, Node
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.state.cluster_state import ClusterState, WriteQueue
-from hamgr.controller.state.overrides import Overrides
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.overrides import Overrides
+from hamgr.cluster.state import ClusterState, WriteQueue
+from hamgr.planner.placement.assembly import Assembler
 from hamgr.store.errors import Deposed, StoreUnavailable
 from hamgr.store.values import Entry, Snapshot
 
@@ -142,7 +144,7 @@ def test_the_scheduler_sees_all_nodes_with_overrides_and_quorum(cluster_state: C
     cluster_state.update("n1", history.member_up)
     cluster_state.update("n3", history.member_up)
     cluster_state.set_overrides(Overrides().option("maintenance-mode", "true").node_attribute("n3", "standby", "off"))
-    cib = cluster_state.assemble(Cib(nodes=(Node("n1"), Node("n2"))), "n1")
+    cib = Assembler("n1").assemble(Cib(nodes=(Node("n1"), Node("n2"))), cluster_state.records, ())
     assert [state.name for state in cib.node_states] == ["n1", "n3"]
     assert [(node.name, rules.values(node.attributes, rules.Context(0))) for node in cib.nodes] == [
         ("n1", {}),
@@ -153,7 +155,7 @@ def test_the_scheduler_sees_all_nodes_with_overrides_and_quorum(cluster_state: C
     assert cib.options[0].pairs == (("maintenance-mode", "true"),)
 
 
-def test_the_cib_is_put_together_anew_only_when_something_has_changed(cluster_state: ClusterState) -> None:
+def test_the_records_are_copied_anew_only_when_something_has_changed(cluster_state: ClusterState) -> None:
     configuration = Cib(nodes=(Node("n1"), Node("n2")))
     changes: list[Callable[[], None]] = [
         lambda: cluster_state.update("n1", history.member_up),
@@ -163,15 +165,15 @@ def test_the_cib_is_put_together_anew_only_when_something_has_changed(cluster_st
         lambda: cluster_state.set_bars({"db": {"n1": "cordoned"}}),
         lambda: cluster_state.forget_node("n3"),
     ]
-    before = cluster_state.assemble(configuration, "n1")
+    before = cluster_state.records
     for change in changes:
-        assert cluster_state.assemble(configuration, "n1") is before
+        assert cluster_state.records is before
         change()
-        now = cluster_state.assemble(configuration, "n1")
+        now = cluster_state.records
         assert now is not before
         before = now
-    assert cluster_state.assemble(configuration, "n2").dc_uuid == "n2"
-    assert cluster_state.supposing(configuration, "n1", 0, Overrides()).options == ()
+    assert Assembler("n2").assemble(configuration, before, ()).dc_uuid == "n2"
+    assert Assembler("n1").assemble(configuration, replace(before, overrides=Overrides()), ()).options == ()
 
 
 @pytest.mark.parametrize("key", ["state/meta", "state/overrides"])

@@ -26,6 +26,7 @@ from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
+HAVE_FAILED = (2310,)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the scheduler is being asked", "nothing against it")
@@ -218,7 +219,7 @@ def untruths(day: SetDay, undo: dict[str, object]) -> list[str]:
     return found
 
 
-@pytest.mark.parametrize("seed", long_after(12, range(FIRST, FIRST + COUNT)))
+@pytest.mark.parametrize("seed", long_after(12, dict.fromkeys((*HAVE_FAILED, *range(FIRST, FIRST + COUNT)))))
 def test_a_master_serves_whenever_one_may(seed: int) -> None:
     chance, delays = Random(seed), Random(f"delays {seed}")
     features = some_features(chance)

@@ -1,7 +1,7 @@
 """What a decision says to programs."""
 
 from hamgr.cib.model import Agent, Cib, Clone, Group, Primitive
-from hamgr.controller.transition.decisions import facts
+from hamgr.planner.decisions import facts
 from hamgr.scheduler.transition import SummaryLine
 
 

@@ -9,9 +9,9 @@ import pytest
 from fixtures.leader_world import Told, World, cluster_file
 
 from hamgr.cib import history
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.disks.care import DiskCare
 from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.nodes.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import Ocf

@@ -9,7 +9,7 @@ import yaml
 from fixtures.leader_world import World
 
 from hamgr.cib import history
-from hamgr.controller.transition.disk_order import disks_of
+from hamgr.cluster.footprint import disks_of
 from hamgr.executor.agent import ALSO_STOPPED, STILL_CONFIGURED
 
 WITH_CLAIM = {

@@ -2,9 +2,9 @@
 
 from fixtures.waiting import wait_until
 
+from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.fencing.device_watch import EVERY_S, DeviceWatch
-from hamgr.controller.fencing.levels import fencing_config
 
 CLUSTER = """
 cluster: t

@@ -11,9 +11,9 @@ from fixtures.leader_world import ModelEtcd, ModelLeadership, World
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, OpRecord
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.controller.fencing.results import FenceResults
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.state.cluster_state import ClusterState, WriteQueue
 from hamgr.fencer.records import Outcome
 
 VOLUME, POD = Agent("ocf", "volume", "hamgr"), Agent("ocf", "pod", "hamgr")

@@ -9,7 +9,7 @@ from fixtures.leader_world import World
 
 from hamgr.api.requests import Ban
 from hamgr.controller.requests.handlers import RequestHandlers
-from hamgr.controller.state import foresight
+from hamgr.planner import preview
 
 
 def test_many_that_end_together_cost_one_question_to_the_scheduler(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -21,8 +21,8 @@ def test_many_that_end_together_cost_one_question_to_the_scheduler(monkeypatch: 
     for name in banned:
         handlers._ban(Ban(name, "n2", once=True), "root")
     assert len(world.cluster_state.overrides.entries()) == len(banned) > 1
-    asked = Mock(wraps=foresight.schedule)
-    monkeypatch.setattr(foresight, "schedule", asked)
+    asked = Mock(wraps=preview.plan)
+    monkeypatch.setattr(preview, "plan", asked)
     world.settle()
     assert world.cluster_state.overrides.entries() == {}
     assert asked.call_count == 1

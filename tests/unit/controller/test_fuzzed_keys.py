@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from hamgr.cib.model import Cib
-from hamgr.controller.state.cluster_state import recorded
+from hamgr.cluster.state import recorded
 from hamgr.controller.status.draft import _failed_actions
 from hamgr.store.values import Json, encode
 from tests.unit.docs.test_etcd_keys import documented

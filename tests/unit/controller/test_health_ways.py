@@ -14,8 +14,8 @@ from fixtures.leader_world import FILE, World
 from hamgr.api.status import CRITICAL, WARNING, Finding, StatusDoc, verdict
 from hamgr.cib import history
 from hamgr.cli.render.status import render_oneline
-from hamgr.controller.placement.node_constraints import NodeRule
-from hamgr.controller.state.overrides import Overrides
+from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.overrides import Overrides
 from hamgr.controller.status.draft import Draft
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult

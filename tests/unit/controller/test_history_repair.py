@@ -8,8 +8,8 @@ from fixtures.leader_world import ModelEtcd, ModelLeadership, Told
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.state.cluster_state import ClusterState, WriteQueue
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.controller.state.history_repair import HistoryRepair
 
 AGENT = Agent("ocf", "dummy", "hamgr")

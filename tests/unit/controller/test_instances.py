@@ -7,11 +7,12 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, for_instance, number_of
 from hamgr.cib.model import Agent, Cib, Clone, Group, Node, NodeState, NvSet, Primitive, ResourceHistory, Started
 from hamgr.cib.roles import role_of
-from hamgr.controller.fencing.targets import claims
-from hamgr.controller.state.homes import homes_of
-from hamgr.controller.state.peers import Peers, peers_among
+from hamgr.cluster.fence_targets import claims
+from hamgr.cluster.homes import homes_of
+from hamgr.cluster.peers import peers_among
+from hamgr.cluster.tree import Configured, primitives
+from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.notify_facts import notify_facts
-from hamgr.controller.tree import Configured, primitives
 from hamgr.executor.sets import PROMOTED, STOPPED, UNPROMOTED, Peer
 from hamgr.scheduler.transition import GraphAction
 

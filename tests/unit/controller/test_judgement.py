@@ -8,8 +8,9 @@ import pytest
 from fixtures.leader_world import FILE, SPECS, World
 
 from hamgr.cib import history
+from hamgr.cib.model import Cib
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.controller.configuration.judgement import (
+from hamgr.planner.gitops import (
     ANNOTATION,
     Refused,
     checked,
@@ -56,13 +57,11 @@ def test_what_hamgr_apply_would_refuse_is_refused(text: str, why: str) -> None:
 
 def test_only_what_the_file_itself_stops_counts() -> None:
     world, node = World.serving()
-    state, now = world.cluster_state, int(world.time)
-    before = read(FILE)
-    assert stopped_by(read(WITHOUT_WEB), before, state, "n1", now) == ["web"]
-    assert stopped_by(read(WITH_MORE), before, state, "n1", now) == []
-    state.update(node, history.member_lost)
-    assert "database" in stopped_by(read(WITH_MORE), None, state, "n1", now)
-    assert stopped_by(read(WITH_MORE), before, state, "n1", now) == []  # the node is lost, whatever the file says
+    assert stopped_by(read(WITHOUT_WEB), world.leader.observe()) == ["web"]
+    assert stopped_by(read(WITH_MORE), world.leader.observe()) == []
+    world.cluster_state.update(node, history.member_lost)
+    assert "database" in stopped_by(read(WITH_MORE), world.leader.observe().with_configuration(Cib()))
+    assert stopped_by(read(WITH_MORE), world.leader.observe()) == []  # the node is lost, whatever the file says
 
 
 def test_consent_is_for_one_text_alone() -> None:

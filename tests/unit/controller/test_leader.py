@@ -10,8 +10,8 @@ import pytest
 from fixtures.leader_world import FILE, World
 
 from hamgr.cib import history
-from hamgr.controller.fencing.targets import PodTarget
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.fence_targets import PodTarget
+from hamgr.cluster.membership import MembershipState
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Target, new_record
 from hamgr.fencer.topology import LevelConfig
@@ -202,7 +202,7 @@ def test_a_standbys_mark_does_not_outlive_the_failure_that_it_was_for() -> None:
 def test_a_scheduler_that_fails_does_not_end_the_term(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World.at_rest()
     with monkeypatch.context() as patch:
-        patch.setattr("hamgr.controller.round.scheduling.schedule", lambda *_: 1 / 0)
+        patch.setattr("hamgr.planner.draft.schedule", lambda *_: 1 / 0)
         world.transitions.reschedule("test")
         world.advance()
         world.advance()
@@ -218,7 +218,7 @@ def test_a_transition_that_cannot_be_walked_is_not_asked_for_again_at_once(monke
     before = world.cluster_state.transitions
     action = GraphAction(1, "rsc", "db_start_0", task="start", resource="db", node="n1")
     loop = Transition(actions=(action,), edges=((1, 1),))
-    monkeypatch.setattr("hamgr.controller.round.scheduling.schedule", lambda *_: loop)
+    monkeypatch.setattr("hamgr.planner.draft.schedule", lambda *_: loop)
     world.transitions.reschedule("test")
     for _ in range(20):
         world.advance()

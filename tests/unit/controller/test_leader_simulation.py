@@ -18,7 +18,7 @@ from fixtures.long import long_after
 
 from hamgr.api.requests import Debug
 from hamgr.cib import history
-from hamgr.controller.fencing.targets import PodTarget
+from hamgr.cluster.fence_targets import PodTarget
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import ExecStatus

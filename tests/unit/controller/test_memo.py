@@ -2,7 +2,7 @@
 
 from fixtures.leader_world import FILE, World
 
-from hamgr.controller.memo import Memo
+from hamgr.cluster.memo import Memo
 
 
 def test_it_is_made_anew_only_when_a_source_has_changed() -> None:

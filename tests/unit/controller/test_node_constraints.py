@@ -10,17 +10,16 @@ from fixtures.leader_world import NODES, World, cluster_file
 
 from hamgr.cib import history
 from hamgr.cib.model import Location
-from hamgr.controller.apart import at_once
-from hamgr.controller.placement.node_constraints import (
-    NodeRule,
+from hamgr.cluster.node_rules import NodeRule
+from hamgr.controller.standby.parking import successors
+from hamgr.planner.placement.node_bans import (
+    apply_node_rules,
     is_ours,
     kubelet_rules,
-    located,
     node_rules,
+    relax_bans,
     tolerations_of,
-    while_another_can,
 )
-from hamgr.controller.standby.parking import successors
 from hamgr.scheduler import schedule
 
 FILE = """\
@@ -67,7 +66,7 @@ def test_a_node_that_kubernetes_does_not_know_is_not_started_on() -> None:
     cib = cluster_file(FILE).to_live_cib()
     found = node_rules(cib, named(n1={"spec": {}}, n3={"spec": {}}), tolerations_of(cib))
     assert found == (NodeRule("absent", "database", "n2", "node n2 has no Node object in Kubernetes"),)
-    made = [entry for entry in located(cib, found).constraints if isinstance(entry, Location)]
+    made = [entry for entry in apply_node_rules(cib, found).constraints if isinstance(entry, Location)]
     assert [(entry.rsc, entry.node) for entry in made] == [("database", "n2")]
     assert is_ours(made[0].id)
     assert node_rules(cib, {}, tolerations_of(cib)) == (), "who sees no node at all knows nothing"
@@ -115,10 +114,12 @@ def test_a_cordoned_node_is_not_started_on_while_another_can() -> None:
     world.advance()
     cib = world.cluster.cib(ruled=False)
     some = everywhere()[:2]
-    assert while_another_can(cib, some, at_once(1000)) == some
-    started = [a.node for a in schedule(located(cib, some), 1000).actions if (a.task, a.resource) == ("start", "db")]
+    assert relax_bans(cib, some, 1000) == some
+    started = [
+        a.node for a in schedule(apply_node_rules(cib, some), 1000).actions if (a.task, a.resource) == ("start", "db")
+    ]
     assert started == ["n3"]
-    assert while_another_can(cib, everywhere(), at_once(1000)) == ()
+    assert relax_bans(cib, everywhere(), 1000) == ()
 
 
 def test_so_it_is_foreseen_of_an_order() -> None:
@@ -134,8 +135,8 @@ def test_what_waits_waits_though_it_could_run_nowhere_else() -> None:
     world = World()
     rule = NodeRule("waits", "db", "", "Secret default/db is missing")
     cib = world.cluster.cib(ruled=False)
-    assert while_another_can(cib, (rule,), at_once(1000)) == (rule,)
-    made = [entry for entry in located(cib, (rule,)).constraints if isinstance(entry, Location)]
+    assert relax_bans(cib, (rule,), 1000) == (rule,)
+    made = [entry for entry in apply_node_rules(cib, (rule,)).constraints if isinstance(entry, Location)]
     assert [(entry.rsc, entry.node) for entry in made] == [("db", node) for node in NODES]
     assert all(is_ours(entry.id) for entry in made)
 
@@ -163,7 +164,7 @@ def test_nothing_is_parked_on_a_cordoned_node_while_another_can() -> None:
     first, second = [name for name in NODES if name != node]
     bare = world.cluster.cib(ruled=False)
     for name, other in ((first, second), (second, first)):
-        found = successors(located(bare, (replace(RULE, node=name),)), node, 1000).get("db")  # type: ignore[arg-type]
+        found = successors(apply_node_rules(bare, (replace(RULE, node=name),)), node, 1000).get("db")  # type: ignore[arg-type]
         assert found is not None
         assert found.node == other
 
@@ -181,5 +182,5 @@ def test_a_cordoned_node_is_used_before_one_whose_kubelet_does_not_work() -> Non
     cib = World(FILE).cluster.cib(ruled=False)
     cib = replace(cib, node_states=World.at_rest("cluster: test\nnodes: [n1, n2, n3]\n").cluster.cib().node_states)
     dead = kubelet_rules(cib, ["n2", "n3"])
-    assert while_another_can(cib, (RULE, *dead), at_once(0)) == dead
-    assert while_another_can(cib, kubelet_rules(cib, NODES), at_once(0)) == ()
+    assert relax_bans(cib, (RULE, *dead), 0) == dead
+    assert relax_bans(cib, kubelet_rules(cib, NODES), 0) == ()

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from hamgr.controller.nodes.membership import Limits, MembershipState, judge
+from hamgr.cluster.membership import Limits, MembershipState, judge
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.heartbeat.hearing import Hearing
 from hamgr.heartbeat.message import Heartbeat

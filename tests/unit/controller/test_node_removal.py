@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from fixtures.leader_world import FILE, NODES, World
 
-from hamgr.controller.nodes.membership import MembershipState
-from hamgr.controller.state.overrides import Overrides
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.overrides import Overrides
 
 
 def without(node: str) -> str:

@@ -16,11 +16,10 @@ from fixtures.leader_world import World, at_once, cluster_file, published_by, re
 
 from hamgr.cib import history
 from hamgr.cli.render.foresight import what_happens
-from hamgr.controller.fencing.targets import PodTarget
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.fence_targets import PodTarget
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.standby.parking import Parking, to_stay
-from hamgr.controller.state.foresight import foresee
 from hamgr.controller.state.in_flight import PARK
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
@@ -31,6 +30,7 @@ from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
 from hamgr.kube.pods import unready_run
 from hamgr.kube.volumes import Volume
+from hamgr.planner.preview import foresee
 from hamgr.store.requests import Request
 from hamgr.store.values import Change, Entry
 
@@ -1154,8 +1154,8 @@ def test_a_move_to_a_node_that_is_just_back_waits_until_a_pod_may_be_parked_ther
 
 def test_a_forecast_tells_what_loses_its_standby_to_an_order() -> None:
     world = at_rest(text=both("n1", "order: {first: g, then: app}"))
-    emptied = world.cluster.cib(overrides=world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
-    seen = foresee(emptied, int(world.time), world.cluster.agents)
+    emptied = world.leader.observe().with_overrides(world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
+    seen = foresee(emptied)
     lines = what_happens(seen, {"g": 2000, "app": 2000}, {}).splitlines()
     assert [line.split()[0] for line in lines if "no standby can wait" in line] == ["app"]
 

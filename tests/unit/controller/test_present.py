@@ -9,7 +9,7 @@ from scheduler.differential.clusters import NOW, cib_number
 
 from hamgr.cib.model import Cib, OpRecord, ResourceHistory
 from hamgr.cib.xml.document import load_xml
-from hamgr.controller.present import present
+from hamgr.cluster.present import present
 from hamgr.scheduler.state.working_set import WorkingSet
 from hamgr.scheduler.unpack.status import unpack
 

@@ -6,7 +6,7 @@ import pytest
 from fixtures.leader_world import World
 
 from hamgr.controller.requests.handlers import RequestHandlers
-from hamgr.controller.transition.probing import probes_first
+from hamgr.planner.admission.probes import defer_until_probed
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.store.requests import Request
 
@@ -20,7 +20,7 @@ PLAN = Transition((PROBE, START, WATCH, WEB), ((1, 2), (2, 3)), SUMMARY)
 
 
 def test_a_start_behind_a_probe_is_not_planned_yet() -> None:
-    walked = probes_first(PLAN)
+    walked = defer_until_probed(PLAN)
     assert walked.actions == (PROBE, WEB)
     assert walked.edges == ()
     assert walked.summary == SUMMARY[1:]
@@ -36,11 +36,11 @@ def test_a_start_behind_a_probe_is_not_planned_yet() -> None:
     ids=["no probe", "nothing behind it", "a fence behind it"],
 )
 def test_what_waits_for_no_probe_is_planned_at_once_and_no_fence_is_put_off(plan: Transition) -> None:
-    assert probes_first(plan) is plan
+    assert defer_until_probed(plan) is plan
 
 
 def test_a_fence_that_waits_for_no_probe_begins_at_once() -> None:
-    walked = probes_first(Transition((PROBE, FENCE, START), ((1, 2), (5, 2)), ()))
+    walked = defer_until_probed(Transition((PROBE, FENCE, START), ((1, 2), (5, 2)), ()))
     assert walked.actions == (PROBE, FENCE)
 
 

@@ -10,9 +10,9 @@ from fixtures.desk import Desk
 from fixtures.leader_world import World, cluster_file
 
 from hamgr.cib import history
-from hamgr.controller.fencing.forecast import waits
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, Phase, PodRef, Proof, VolumeRef
+from hamgr.planner.fence_forecast import waits
 
 GROUP = """
   - group: g-{name}

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from fixtures.leader_world import FILE, World
 
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.fencer.reasons import reason

@@ -24,23 +24,19 @@ from hamgr.cib.model import Agent, Location, NodeState
 from hamgr.cib.records import replace
 from hamgr.cib.roles import role_of
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.fence_targets import PodTarget
+from hamgr.cluster.node_rules import CORDONED, NodeRule
+from hamgr.cluster.overrides import Order, Overrides, Signature
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.execution.seeding import seed_anew
-from hamgr.controller.fencing.targets import PodTarget
-from hamgr.controller.placement.node_constraints import CORDONED, NodeRule, located
-from hamgr.controller.placement.spread import spread
 from hamgr.controller.requests import sets
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.orders import doing
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.controller.state.foresight import fulfilled
-from hamgr.controller.state.overrides import Order, Overrides, Signature
 from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.followers import followed
-from hamgr.controller.transition.promotions_first import starts_last
 from hamgr.controller.transition.refusals import Refusals, as_before
-from hamgr.controller.transition.rolling import Turn, turn
-from hamgr.controller.tree import Configured
 from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
@@ -48,6 +44,11 @@ from hamgr.executor.registry import Registry
 from hamgr.executor.sets import ALONE, PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
+from hamgr.planner.admission.promotions import defer_starts
+from hamgr.planner.placement.node_bans import apply_node_rules
+from hamgr.planner.placement.spread import spread_replicas
+from hamgr.planner.preview import fulfilled
+from hamgr.planner.replication.rolling import Turn, choose_turn
 from hamgr.scheduler import schedule
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 from hamgr.store.requests import Request
@@ -82,15 +83,15 @@ def test_a_promotion_waits_for_no_start_of_another_instance() -> None:
     lines = (moved, SummaryLine("promote", "db:1"), SummaryLine("start", "db:0", node="n3"))
     edges = ((1, 4), (1, 2), (5, 1), (5, 4))
     whole = Transition((start, monitor, told, promote, stop), edges, lines)
-    first = starts_last(whole, "set", {"db"})
+    first = defer_starts(whole, "set", {"db"})
     assert [one.id for one in first.actions] == [4, 5]
     assert first.edges == ((5, 4),)
     assert first.summary == (SummaryLine("stop", "db:0", node="n1", role="Promoted", source="n1"), lines[1])
-    beside = starts_last(whole, "set", {"db"}, refused=True)  # what it lacks may be on the disk of the other
+    beside = defer_starts(whole, "set", {"db"}, refused=True)  # what it lacks may be on the disk of the other
     assert beside.actions == whole.actions
     assert sorted(beside.edges) == [(1, 2), (5, 1), (5, 4)]
     alone = Transition((start, action(4, "promote", "db:0", "n3")))
-    assert starts_last(alone, "set", {"db"}) is alone  # it has to be started to be promoted
+    assert defer_starts(alone, "set", {"db"}) is alone  # it has to be started to be promoted
 
 
 def test_starts_beside_a_promotion_keep_their_order() -> None:
@@ -101,7 +102,7 @@ def test_starts_beside_a_promotion_keep_their_order() -> None:
     promotes = (action(6, "promote", "disk:1", "n2"), action(7, "promote", "db:1", "n2"))
     edges = ((1, 4), (4, 2), (2, 3), (3, 5), (5, 6), (6, 7))
     whole = Transition((told, disk, start, between, running, *promotes), edges)
-    beside = starts_last(whole, "set", {"disk", "db"}, refused=True)
+    beside = defer_starts(whole, "set", {"disk", "db"}, refused=True)
     assert sorted(beside.edges) == [(1, 2), (2, 3), (4, 2), (5, 6), (6, 7)]
 
 
@@ -148,7 +149,7 @@ def most(up: tuple[str, ...], *barred: tuple[str, str]) -> str:
     """clone-node-max, by the nodes that are up and the (resource, node) pairs that cannot be."""
     states = tuple(history.member_up(NodeState(name)) for name in up)
     added = tuple(Location(f"no-{rsc}-{node}", rsc, node=node, score=-INFINITY) for rsc, node in barred)
-    found = spread(replace(CIB, node_states=states, constraints=(*CIB.constraints, *added)))
+    found = spread_replicas(replace(CIB, node_states=states, constraints=(*CIB.constraints, *added)))
     (directive,) = found.directives
     return str(directive.per_node)
 
@@ -261,14 +262,16 @@ def peer(number: int, role: str = UNPROMOTED, score: str = "10") -> Peer:
 
 def test_a_new_definition_reaches_replicas_first_and_then_another_takes_over() -> None:
     peers = (peer(0, PROMOTED, "20"), peer(1), peer(2))
-    assert turn({0, 1, 2}, peers) == Turn(frozenset({0, 2}))
+    assert choose_turn({0, 1, 2}, peers) == Turn(frozenset({0, 2}))
     behind = (peers[0], peer(1, score="0"), peer(2))
-    assert turn({0, 2}, behind).kept == {0, 2}
-    assert "db:1 must follow again" in turn({0, 2}, behind).why
-    assert turn({0, 2}, peers) == Turn(frozenset({0}))
-    assert turn({0}, peers) == Turn(frozenset({0}), leaves="db:0")
-    assert turn({0}, (peer(0), peer(1, PROMOTED), peer(2))) == Turn()  # a replica by now
-    assert turn({0}, (peer(0, PROMOTED), Peer("db:1", 1))) == Turn()  # disabled, say: nobody else will ever serve
+    assert choose_turn({0, 2}, behind).kept == {0, 2}
+    assert "db:1 must follow again" in choose_turn({0, 2}, behind).why
+    assert choose_turn({0, 2}, peers) == Turn(frozenset({0}))
+    assert choose_turn({0}, peers) == Turn(frozenset({0}), leaves="db:0")
+    assert choose_turn({0}, (peer(0), peer(1, PROMOTED), peer(2))) == Turn()  # a replica by now
+    assert (
+        choose_turn({0}, (peer(0, PROMOTED), Peer("db:1", 1))) == Turn()
+    )  # disabled, say: nobody else will ever serve
 
 
 @pytest.mark.parametrize("restarting", [{0, 2}, {0}])
@@ -279,46 +282,46 @@ def test_the_next_turn_waits_until_the_restarted_replica_acknowledges(restarting
 
     peers = [instance(0, PROMOTED), instance(1, UNPROMOTED, "catching up"), instance(2, UNPROMOTED)]
     why = "db:1 must follow again before the next instance is restarted"
-    assert turn(restarting, peers) == Turn(frozenset(restarting), why=why)
+    assert choose_turn(restarting, peers) == Turn(frozenset(restarting), why=why)
 
 
 def test_who_is_out_of_step_is_restarted_whatever_the_others_do() -> None:
     stuck = peer(1, score="-INFINITY")
-    assert turn({1, 2}, (peer(0, PROMOTED), stuck, peer(2, score="-INFINITY"))).kept == {2}
-    assert turn({1, 2}, (peer(0, PROMOTED), peer(1), peer(2, score="-INFINITY"))).kept == {1}
-    assert turn({2}, (peer(0, PROMOTED), stuck, peer(2))).kept == {2}
+    assert choose_turn({1, 2}, (peer(0, PROMOTED), stuck, peer(2, score="-INFINITY"))).kept == {2}
+    assert choose_turn({1, 2}, (peer(0, PROMOTED), peer(1), peer(2, score="-INFINITY"))).kept == {1}
+    assert choose_turn({2}, (peer(0, PROMOTED), stuck, peer(2))).kept == {2}
     stale = dataclasses.replace(peer(1), attributes={"master-db:1": "10", "reads-db:1": "it is 60 s behind"})
-    assert turn({2}, (peer(0, PROMOTED), stale, peer(2))).kept == {2}
+    assert choose_turn({2}, (peer(0, PROMOTED), stale, peer(2))).kept == {2}
 
 
 def test_a_replica_that_hangs_is_neither_the_next_master_nor_the_last_to_acknowledge() -> None:
     hangs = dataclasses.replace(peer(2), attributes={"master-db:2": "-INFINITY", "reads-db:2": "yes"})
-    assert turn({0}, (peer(0), hangs), promotes="db:0").leaves == ""
-    assert turn({0, 1, 2}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
-    assert turn({0, 1}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
+    assert choose_turn({0}, (peer(0), hangs), promotes="db:0").leaves == ""
+    assert choose_turn({0, 1, 2}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
+    assert choose_turn({0, 1}, (peer(0, PROMOTED), peer(1), hangs)).kept == {0, 1}
 
 
 def test_one_that_should_run_and_does_not_keeps_the_others_from_being_restarted() -> None:
     gone = Peer("db:1", 1)
     for peers in ((peer(0, PROMOTED), gone), (peer(0, PROMOTED), gone, peer(2))):
-        waits = turn({0, 2}, peers, missing={1})
+        waits = choose_turn({0, 2}, peers, missing={1})
         assert (waits.kept, waits.leaves) == ({0, 2}, "")
         assert waits.why == "db:1 must follow again before the next instance is restarted"
     broken = peer(2, score="-INFINITY")
-    assert turn({0, 2}, (peer(0, PROMOTED), gone, broken), missing={1}).kept == {0}
+    assert choose_turn({0, 2}, (peer(0, PROMOTED), gone, broken), missing={1}).kept == {0}
 
 
 def test_a_promotion_comes_before_any_restart() -> None:
     lost = dataclasses.replace(peer(0, PROMOTED), lost=True)
-    assert turn({1, 2}, (lost, peer(1), peer(2, score="-INFINITY")), promotes="db:1").kept == {1}
-    assert turn({1}, (lost, peer(1)), promotes="db:1").kept == {1}
+    assert choose_turn({1, 2}, (lost, peer(1), peer(2, score="-INFINITY")), promotes="db:1").kept == {1}
+    assert choose_turn({1}, (lost, peer(1)), promotes="db:1").kept == {1}
 
 
 def test_a_set_that_nobody_leads_is_restarted_one_by_one_as_well() -> None:
     """Its role is withheld, by target-role or a ticket: no promotion will come."""
     peers = (peer(0), peer(1), peer(2))
-    assert turn({0, 1, 2}, peers) == Turn(frozenset({1, 2}))
-    assert turn({2}, peers) == Turn()
+    assert choose_turn({0, 1, 2}, peers) == Turn(frozenset({1, 2}))
+    assert choose_turn({2}, peers) == Turn()
 
 
 CHANGES = {
@@ -1077,7 +1080,7 @@ def test_the_role_leaves_a_cordoned_node_if_a_replica_is_in_step(state: str | No
     for peer in world.parts.peers.of("db"):
         told = {f"master-{peer.instance}": "1000"} if peer.role == PROMOTED else {f"state-{peer.instance}": state}
         world.cluster_state.set_state(history.set_attributes(world.cluster_state.state(peer.node), told))
-    cib = located(world.cluster.cib(), [NodeRule(CORDONED, "set", master_of(world).node, "it is cordoned")])
+    cib = apply_node_rules(world.cluster.cib(), [NodeRule(CORDONED, "set", master_of(world).node, "it is cordoned")])
     done = [one.task for one in schedule(cib, 1000).actions if one.resource.startswith("db:")]
     assert sorted(task for task in done if task not in ("monitor", "cancel")) == tasks
 
@@ -1119,7 +1122,7 @@ def test_an_order_for_once_holds_until_the_role_is_where_it_says() -> None:
 
     def holds(ordered: Overrides) -> bool:
         signed = ordered.signed(Overrides(), Signature("anna", once=True))
-        return fulfilled(signed, world.cluster.cib, 1000, tuple) is signed
+        return fulfilled(signed, world.cluster.cib, 1000, tuple, world.leader.observe) is signed
 
     for peer in world.parts.peers.of("db"):
         assert holds(Overrides().prefer("set", peer.node, PROMOTED, None)) is (peer.role != PROMOTED)

@@ -9,12 +9,12 @@ from fixtures.leader_world import NODES, World
 from fixtures.stepped_world import GROUP
 
 from hamgr.controller.apart import Apart
-from hamgr.controller.placement import node_constraints, preference_rule
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.kube.objects import ANNOTATION_PARKED, LABEL_CLUSTER, LABEL_RESOURCE
+from hamgr.planner.placement import node_bans, parked_marks
 from hamgr.scheduler.engine import run
 from hamgr.store.requests import Request
 
@@ -112,7 +112,7 @@ def test_no_standby_is_marked_before_it_is_known_that_it_would_keep_the_database
     world.truth.discard(("db", node))
     world.report(next(op for op in world.executor.monitors.values() if op.name == "db"), 7)
     world.advance()
-    assert not preference_rule.is_marked(world.cluster_state.state(standby))
+    assert not parked_marks.is_marked(world.cluster_state.state(standby))
     world.settle()
     assert world.where("db") == [standby]
 
@@ -209,7 +209,7 @@ def test_pods_that_fail_together_cost_one_question_about_their_standbys(monkeypa
         asked.append(set(drawn))
         return set()
 
-    monkeypatch.setattr(preference_rule, "staying", staying)
+    monkeypatch.setattr(parked_marks, "find_lasting_marks", staying)
     world.standby_of = lambda resource: next(name for name in NODES if name not in world.where(resource))
     for op in [op for op in world.executor.monitors.values() if op.name in ("db", "web")]:
         world.report(op, 7)
@@ -237,7 +237,7 @@ def test_whether_a_cordoned_node_is_needed_is_worked_out_beside_the_loop(
     world, node = World.serving(GROUP)
     monkeypatch.setattr(world.observations, "node_object", lambda name: {"spec": {"unschedulable": name in cordoned}})
     world.slow, asked = True, []
-    monkeypatch.setattr(node_constraints, "run", lambda *about: asked.append(about) or run(*about))
+    monkeypatch.setattr(node_bans, "run", lambda *about: asked.append(about) or run(*about))
     world.lose(node)
     in_the_loop = 0
     for _ in range(20):

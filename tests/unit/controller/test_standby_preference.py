@@ -7,12 +7,12 @@ from fixtures.leader_world import FILE, NODES, World
 from fixtures.stepped_world import GROUP, at_rest
 
 from hamgr.cib.history import set_attributes
-from hamgr.controller.fencing.targets import PodTarget
-from hamgr.controller.placement.preference_rule import mark
+from hamgr.cluster.fence_targets import PodTarget
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
+from hamgr.planner.placement.parked_marks import mark
 
 
 def settled(standby: str = "") -> tuple[World, str]:
@@ -24,7 +24,7 @@ def settled(standby: str = "") -> tuple[World, str]:
 
 
 def preference(world: World) -> StandbyPreference:
-    return StandbyPreference(world.cluster, world.cluster_state, world.parts.answers, world)
+    return StandbyPreference(world.cluster, world.cluster_state, world)
 
 
 def marked(world: World) -> list[str]:
@@ -71,7 +71,7 @@ def test_what_is_lost_starts_where_it_would_be_left_though_its_standby_waits_els
 
 def test_a_scheduler_that_fails_leaves_it_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
     world, node = settled("elsewhere")
-    monkeypatch.setattr("hamgr.controller.placement.preference_rule.schedule", lambda *_: 1 / 0)
+    monkeypatch.setattr("hamgr.planner.placement.parked_marks.schedule", lambda *_: 1 / 0)
     preference(world).prefer_standby("db", node)
     assert marked(world) == []
 

@@ -8,7 +8,7 @@ import pytest
 from fixtures.leader_world import World
 
 from hamgr.cib.model import Cib, Location, NodeState
-from hamgr.controller.placement import preference_rule
+from hamgr.planner.placement import parked_marks
 
 COUNTS = {"fail-count-db#monitor_10000": "1", "parkedly": "x"}
 BOTH = NodeState("n2", attributes={**COUNTS, "parked-db": "INFINITY", "parked-web": "INFINITY"})
@@ -16,24 +16,24 @@ BOTH = NodeState("n2", attributes={**COUNTS, "parked-db": "INFINITY", "parked-we
 
 def test_marks_come_and_go_and_nothing_else_does() -> None:
     bare = NodeState("n2", attributes=COUNTS)
-    marked = preference_rule.mark(preference_rule.mark(bare, "db"), "web")
+    marked = parked_marks.mark(parked_marks.mark(bare, "db"), "web")
     assert marked == BOTH
-    assert dict(preference_rule.unmark(BOTH, "db").attributes) == {**COUNTS, "parked-web": "INFINITY"}
-    assert preference_rule.unmark(BOTH) == bare
-    assert preference_rule.unmark(bare) == bare
+    assert dict(parked_marks.unmark(BOTH, "db").attributes) == {**COUNTS, "parked-web": "INFINITY"}
+    assert parked_marks.unmark(BOTH) == bare
+    assert parked_marks.unmark(bare) == bare
 
 
 @pytest.mark.parametrize(("resource", "is_marked"), [("db", True), ("", True), ("disk", False)])
 def test_whether_a_node_is_marked(resource: str, is_marked: bool) -> None:
-    assert preference_rule.is_marked(BOTH, resource) is is_marked
-    assert not preference_rule.is_marked(NodeState("n2", attributes=COUNTS), resource)
+    assert parked_marks.is_marked(BOTH, resource) is is_marked
+    assert not parked_marks.is_marked(NodeState("n2", attributes=COUNTS), resource)
 
 
 def test_each_marked_resource_is_drawn_once() -> None:
-    drawn = preference_rule.drawn(Cib(node_states=(BOTH, preference_rule.mark(NodeState("n3"), "db"))))
+    drawn = parked_marks.add_mark_locations(Cib(node_states=(BOTH, parked_marks.mark(NodeState("n3"), "db"))))
     locations = [entry for entry in drawn.constraints if isinstance(entry, Location)]
     assert [(entry.id, entry.rsc) for entry in locations] == [("parked-db", "db"), ("parked-web", "web")]
-    assert preference_rule.drawn(Cib()).constraints == ()
+    assert parked_marks.add_mark_locations(Cib()).constraints == ()
 
 
 FILE = """\
@@ -64,6 +64,6 @@ def test_a_standby_is_worth_it_only_where_the_resource_would_be_left(
     )
     assert world.where("db") == ["n1"]
     world.apply(world.text + constraint)
-    world.cluster_state.set_state(preference_rule.mark(world.cluster_state.state("n2"), "db"))
+    world.cluster_state.set_state(parked_marks.mark(world.cluster_state.state("n2"), "db"))
     now = datetime.fromtimestamp(world.time, UTC)
-    assert preference_rule.staying(world.cluster.cib(), {"db": "n2"}, now) == ({"db"} if stays else set())
+    assert parked_marks.find_lasting_marks(world.cluster.cib(), {"db": "n2"}, now) == ({"db"} if stays else set())

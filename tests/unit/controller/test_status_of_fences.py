@@ -9,7 +9,7 @@ import pytest
 from fixtures.leader_world import World, published_by, reporter_of
 
 from hamgr.api.status import NodeStatus, StatusDoc
-from hamgr.controller.nodes.membership import MembershipState
+from hamgr.cluster.membership import MembershipState
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.host import HostView

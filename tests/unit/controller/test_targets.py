@@ -11,10 +11,11 @@ import pytest
 from fixtures.leader_world import SPECS, World, cluster_file
 
 from hamgr.cib.model import Agent, Bundle, Primitive
-from hamgr.controller.fencing.targets import PodTarget, claims, find_pod, node_target, patterns
+from hamgr.cluster.fence_targets import PodTarget, claims, find_pod, patterns
+from hamgr.cluster.homes import homes_of
+from hamgr.cluster.tree import Configured, primitives
+from hamgr.controller.fencing.describe import node_target
 from hamgr.controller.nodes.observations import NodeObservations
-from hamgr.controller.state.homes import homes_of
-from hamgr.controller.tree import Configured, primitives
 from hamgr.fencer.records import Target
 from hamgr.store.values import Change, Entry, Snapshot
 

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from fixtures.leader_world import World, cluster_file
 
+from hamgr.cluster.pod_specs import find_bars
 from hamgr.clusterfile.load import ConfigError
-from hamgr.controller.disks.pod_specs import find_bars
 
 TERM = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a"]}]}
 TEMPLATE = {

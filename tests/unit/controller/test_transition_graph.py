@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from hamgr.controller.transition.graph import TransitionGraph
+from hamgr.cluster.graph import TransitionGraph
 
 
 @dataclass(frozen=True)

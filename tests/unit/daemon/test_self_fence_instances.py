@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from hamgr.controller.state.homes import HOMES, from_json, to_json
+from hamgr.cluster.homes import HOMES, from_json, to_json
 from hamgr.daemon.selffence.client import FORGET_S, PodList
 from hamgr.daemon.selffence.instances import Instances
 from hamgr.store.errors import StoreUnavailable

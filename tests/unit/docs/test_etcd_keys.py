@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
-WHOLE_KEYS = {"config", "drill", "format", "heartbeat-key", "kubernetes", "leader", "status", "writes"}
+WHOLE_KEYS = {"activity", "config", "drill", "format", "heartbeat-key", "kubernetes", "leader", "status", "writes"}
 
 
 def documented() -> set[str]:

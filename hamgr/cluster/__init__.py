@@ -1,0 +1,1 @@
+"""The cluster as values: its configuration, its records, and queries on both."""

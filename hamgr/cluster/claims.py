@@ -1,0 +1,147 @@
+"""Who uses which claims, as far as the configuration and the objects say so. Pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Colocation, Order, Primitive
+from hamgr.cluster.fence_targets import claims
+from hamgr.cluster.footprint import disks_of, holds_disk
+from hamgr.cluster.pod_specs import Source, claims_written
+from hamgr.cluster.ties import bound_to
+from hamgr.cluster.tree import Configured, primitives, values_of
+from hamgr.clusterfile.agents import Agents, name_of
+from hamgr.kube.objects import Obj, pod_name
+
+Claim = tuple[str, str]
+"""(namespace, name)"""
+
+
+def refused_disks(cib: Cib, agents: Agents) -> list[str]:
+    """Why a cluster file must not be applied, by what it says of disks and pods. One that is in force already is not
+    asked: a leader that refused it would look after nothing any more."""
+    doubled = (*doubled_names(cib), *doubled_parameters(cib, agents))
+    return [*doubled, *refused_sharing(cib, agents), *disks_after_their_pods(cib, agents)]
+
+
+def disks_after_their_pods(cib: Cib, agents: Agents) -> Iterator[str]:
+    """In a group: the disk's stop would wait for the pod's, and fail, for which the node is fenced."""
+    configured = Configured.of(cib)
+    for disk, pod in _disks_and_pods(cib, agents):
+        if pod in configured.companions(disk)[: configured.place_of(disk)]:
+            yield f"{disk} stands after {pod} in their group, and has to be stopped after it: put it first"
+
+
+def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
+    """Disks that nothing binds to the pod that uses them."""
+    configured = Configured.of(cib)
+    for disk, pod in _disks_and_pods(cib, agents):
+        is_grouped = pod in configured.companions(disk)
+        if not (is_grouped or all(pod in bound_to(cib, [disk], (kind,)) for kind in (Colocation, Order))):
+            yield (
+                f"{pod} uses the claim of {disk}, and cannot move unless that is on its node and started first: have "
+                "both in a group, or give them a colocation and an order"
+            )
+
+
+def readers_beside_writers(cib: Cib, agents: Agents) -> Iterator[str]:
+    """On a disk for one node no pod is started beside another: while a reader has it mounted, nothing tells whether
+    the writer has let go of it."""
+    parts = [each for each in primitives(cib) if not holds_disk(agents, each.agent, values_of(each))]
+    writers = {claim: each for each in parts for claim in claims_written(each, {})}
+    for reader in parts:
+        for claim in sorted(writers.keys() & disks_of(values_of(reader)) - set(claims_written(reader, {}))):
+            if claim[1] not in _declared(writers[claim]):
+                yield (
+                    f"{reader.id} reads claim {'/'.join(claim)} of {writers[claim].id}: unless that is ReadWriteMany, "
+                    "whichever runs first keeps the other from starting; make it a container of the same pod"
+                )
+
+
+def _disks_and_pods(cib: Cib, agents: Agents) -> list[tuple[str, str]]:
+    """By configured ids, as far as the file itself says who uses which claim."""
+    parts = list(primitives(cib))
+    holders = {each.id for each in parts if holds_disk(agents, each.agent, values_of(each))}
+    held = {claim: each.id for each in parts if each.id in holders for claim in disks_of(values_of(each))}
+    used = ((claim, each.id) for each in parts if each.id not in holders for claim in disks_of(values_of(each)))
+    return sorted({(base_of(held[claim]), base_of(pod)) for claim, pod in used if claim in held})
+
+
+def doubled_parameters(cib: Cib, agents: Agents) -> Iterator[str]:
+    """Resources of one agent that have the same value of a parameter that it calls unique.
+
+    As Pacemaker's tools check it: per agent. Names of Kubernetes objects are unique within their namespace.
+    """
+    users: dict[tuple[str, str, str, str], list[str]] = defaultdict(list)
+    for primitive in primitives(cib):
+        agent, values = name_of(primitive.agent), values_of(primitive)
+        spec = agents.get(agent)
+        for parameter in spec.parameters.values() if spec is not None else ():
+            if parameter.unique and values.get(parameter.name):
+                within = values.get("namespace", "") if spec is not None and "namespace" in spec.parameters else ""
+                users[agent, parameter.name, within, values[parameter.name]].append(primitive.id)
+    for (agent, name, within, value), ids in users.items():
+        if len(ids) > 1:
+            where = f" in namespace {within}" if within else ""
+            yield (
+                f"resources {listed(ids)} of agent {agent} have the same {name} '{value}'{where}, "
+                "which only one may have: remove all but one"
+            )
+
+
+def doubled_names(cib: Cib) -> Iterator[str]:
+    """Resources whose pods would have the same names: instance 1 of a clone's `db`, and a resource `db-1`."""
+    known: dict[str, str] = {}
+    for primitive in primitives(cib):
+        name = pod_name(primitive.id, "")
+        if known.setdefault(name, primitive.id) != primitive.id:
+            yield f"the pods of {known[name]} and {primitive.id} would have the same names: rename one of them"
+
+
+def shared_claims(cib: Cib, workloads: Mapping[Source, Obj]) -> Iterator[tuple[Claim, tuple[str, ...]]]:
+    """Claims that the pods of several resources write to, with these in the order of the file.
+
+    Containers of one pod are one user, and who mounts a claim to read is none. Two pods of a group are two: that they
+    are on one node does not make them one writer.
+    """
+    users: dict[Claim, list[str]] = defaultdict(list)
+    for primitive in primitives(cib):
+        for claim in claims_written(primitive, workloads):
+            users[claim].append(primitive.id)
+    for claim, ids in users.items():
+        if len(ids) > 1:
+            yield claim, tuple(ids)
+
+
+def refused_sharing(cib: Cib, agents: Agents) -> Iterator[str]:
+    """Why a configuration would have two writers of one disk, as far as the file itself says.
+
+    A claim that many nodes may write to (ReadWriteMany) is no such disk. That is not in the file, so all who write to
+    it have to say so (`shared_claims`). The claims behind `template_from` are known to the leader alone.
+    """
+    single = claims(cib, agents)
+    declared = {primitive.id: _declared(primitive) for primitive in primitives(cib)}
+    for claim, ids in shared_claims(cib, {}):
+        told = f"the pods of {listed(ids)} all write to claim {'/'.join(claim)}"
+        if claim in single:
+            yield (
+                f"{told}, the disk of a volume resource, which one pod at a time may have: give each a claim of its "
+                "own, or make one pod of them"
+            )
+        elif silent := [name for name in ids if claim[1] not in declared[name]]:
+            yield (
+                f"{told}, and one pod at a time may write to a disk: give each a claim of its own, make one pod of "
+                f"them, or, if its access mode is ReadWriteMany, say `shared_claims: {claim[1]}` "
+                f"({listed(silent)})"
+            )
+
+
+def _declared(primitive: Primitive) -> frozenset[str]:
+    return frozenset(name.strip() for name in values_of(primitive).get("shared_claims", "").split(","))
+
+
+def listed(ids: Sequence[str]) -> str:
+    """Some names as a sentence has them."""
+    return f"{', '.join(ids[:-1])} and {ids[-1]}" if len(ids) > 1 else "".join(ids)

@@ -1,0 +1,42 @@
+"""Temporary rules about a resource on a node, each with a reason code."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+WAITS = "waits"
+SHARED = "shared"  # its disk is another resource's
+CORDONED = "cordoned"
+TAINTED = "tainted"
+ABSENT = "absent"
+NO_DRIVER = "no-driver"
+NO_KUBELET = "no-kubelet"
+BEING_FENCED = "being-fenced"
+CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
+INCOMPLETE = "incomplete"  # only a part of the clone instance that it must be with can run there
+NO_FENCE = "no-fence"  # no ban: a failure there blocks the resource and does not fence the node
+
+
+@dataclass(frozen=True, slots=True)
+class NodeRule:
+    """A resource is not started on a node (empty: on any), and why: for people a phrase, for programs a code."""
+
+    code: str
+    resource: str
+    node: str
+    why: str
+
+    def to_json(self) -> list[str]:
+        return [self.code, self.resource, self.node, self.why]
+
+    @classmethod
+    def from_json(cls, raw: Any) -> NodeRule:
+        """Read `to_json`'s answer. Raises ValueError."""
+        if not isinstance(raw, list) or len(raw) != 4 or not all(isinstance(part, str) for part in raw):
+            raise ValueError(f"{raw!r} is no rule about a resource and a node")
+        return cls(*raw)
+
+    @property
+    def id(self) -> str:
+        return f"{self.code}-{self.resource}-on-{self.node}"

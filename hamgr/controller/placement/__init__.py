@@ -1,1 +1,0 @@
-"""What keeps resources off nodes besides the cluster file: affinity, cordons, taints."""

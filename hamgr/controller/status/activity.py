@@ -1,0 +1,56 @@
+"""Publishes the part of the planner's snapshot that only the leader has in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+
+import structlog
+
+from hamgr.controller.parts import Parts
+from hamgr.planner.published import ACTIVITY, pack_activity
+from hamgr.planner.snapshot import Activity, Snapshot
+from hamgr.scheduler.transition import Transition
+from hamgr.store.errors import Deposed, StoreError
+from hamgr.store.leadership import Leadership
+
+_WITH_NEWS_S = 1.0
+_WITHOUT_NEWS_S = 30.0
+
+log = structlog.get_logger(__name__)
+
+
+class ActivityPublisher:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, leadership: Leadership, observe: Callable[[], Snapshot]) -> None:
+        self._parts = parts
+        self._leadership = leadership
+        self._observe = observe
+        self._published: Activity | None = None
+        self._observed_at = -inf
+        self._has_news = False
+        self._settled: Transition | None = None  # the last plan whose outcome was published
+
+    def publish(self, *, news: bool) -> None:
+        """Write the activity if it has changed: at once when a plan has ended, otherwise at most once a second."""
+        parts, transitions = self._parts, self._parts.transitions
+        self._has_news |= news
+        has_settled = transitions.idle and transitions.last is not self._settled
+        is_due = parts.clock() - self._observed_at >= (_WITH_NEWS_S if self._has_news else _WITHOUT_NEWS_S)
+        if parts.cluster.configuration is None or parts.cluster_state.is_behind or not (has_settled or is_due):
+            return
+        self._observed_at, self._has_news = parts.clock(), False
+        self._settled = transitions.last if transitions.idle else None
+        if (activity := self._observe().activity) != self._published:
+            self._write(activity)
+
+    def _write(self, activity: Activity) -> None:
+        try:
+            self._leadership.fenced_txn(puts={ACTIVITY: pack_activity(activity, self._parts.leader_id)})
+        except Deposed:
+            raise
+        except StoreError as error:
+            log.warning("activity_not_published", error=str(error))
+        else:
+            self._published = activity

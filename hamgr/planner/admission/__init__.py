@@ -1,0 +1,1 @@
+"""Decides which planned actions run now, and why the others wait."""

@@ -1,0 +1,108 @@
+"""The admission stage: each rule narrows `Plan.runnable`, and records why the actions that it removes wait."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from hamgr.api.status import some_of
+from hamgr.planner.actions import is_disk_action, is_probe
+from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monitors_early
+from hamgr.planner.admission.cancellation import find_cancelled_starts
+from hamgr.planner.admission.probes import defer_until_probed
+from hamgr.planner.admission.promotions import promote_first
+from hamgr.planner.admission.running import defer_conflicts, find_busy, find_tied_to_unprobed
+from hamgr.planner.admission.switchover import order_monitors_after_clients
+from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
+from hamgr.planner.draft import Draft
+from hamgr.planner.result import Plan, Wait
+from hamgr.scheduler.transition import GraphAction, Transition
+
+PROBED = "what runs where is known"
+_PROMOTION_FIRST = "promotion-first"
+
+
+def narrow(plan: Plan, runnable: Transition, code: str, reason: str) -> bool:
+    """Take a smaller set of runnable actions, and give the others this reason. Return whether any was removed."""
+    if runnable is plan.runnable:
+        return False
+    kept = {action.id for action in runnable.actions}
+    waits = {a.id: Wait(code, a.resource, a.task, a.node, reason) for a in plan.runnable.actions if a.id not in kept}
+    plan.runnable = runnable
+    plan.waiting |= waits
+    return bool(waits)
+
+
+def wait_for_busy_replicas(draft: Draft) -> None:
+    plan = draft.plan
+    plan.runnable = start_monitors_early(plan.runnable, draft.configured)
+    for operation in draft.busy_replicas:
+        runnable = pass_busy_replica(draft, plan.runnable, operation)
+        narrow(plan, runnable, "replica-busy", f"still running: {_describe(operation)}")
+
+
+def cancel_superseded_starts(draft: Draft) -> None:
+    plan, running = draft.plan, draft.activity.running
+    if running:
+        plan.cancelled = tuple(
+            find_cancelled_starts(plan.runnable, running, draft.configured.cib, plan.records.member_states)
+        )
+
+
+def wait_for_probes(draft: Draft) -> None:
+    plan = draft.plan
+    probes = filter(is_probe, plan.runnable.actions)
+    disks = {action.entry for action in probes if is_disk_action(action, draft.snapshot.agents)}
+    reachable = (state for state in plan.records.member_states if plan.records.is_up(state.name))
+    runnable = defer_until_probed(plan.runnable, find_tied_to_unprobed(reachable, draft.configured, disks))
+    if narrow(plan, runnable, "probe-first", "probes must first show where it runs"):
+        plan.replan = PROBED
+
+
+def wait_for_promotions(draft: Draft) -> None:
+    plan, reason = draft.plan, "the promotion comes before what else is to be done"
+    if plan.replan != PROBED and narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
+        plan.replan = reason
+
+
+def wait_for_running_actions(draft: Draft) -> None:
+    """Also wait for fences that the plan does not contain: those of pods, and of nodes that are up."""
+    plan, activity = draft.plan, draft.activity
+    awaited = [each for each in activity.running_actions if each not in (*draft.busy_replicas, *plan.cancelled)]
+    fenced = activity.pod_fences.union(filter(plan.records.is_up, activity.node_fences))
+    fenced -= {action.node for action in plan.transition.actions if action.task == "stonith"}
+    busy = find_busy(awaited, fenced, plan.records.member_states, draft.configured)
+    causes = [*(f"a fence on {node}" for node in sorted(fenced)), *map(_describe, awaited)]
+    narrow(plan, defer_conflicts(plan.runnable, busy), "action-running", f"still running: {some_of(causes)}")
+
+
+def keep_serving(draft: Draft) -> None:
+    """A voluntary stop waits whenever the start that is to follow it must wait."""
+    plan = draft.plan
+    soon = {action for action, wait in plan.waiting.items() if wait.code == _PROMOTION_FIRST}
+    runnable = defer_voluntary_stops(plan.transition, plan.runnable, soon, plan.records.is_sound)
+    narrow(plan, runnable, "replacement-waits", "it keeps serving until its replacement can start")
+
+
+def redirect_clients_first(draft: Draft) -> None:
+    draft.plan.runnable = order_monitors_after_clients(draft.plan.runnable, draft.snapshot.agents)
+
+
+RULES: tuple[Callable[[Draft], None], ...] = (
+    wait_for_busy_replicas,
+    cancel_superseded_starts,
+    wait_for_probes,
+    wait_for_promotions,
+    wait_for_running_actions,
+    keep_serving,
+    redirect_clients_first,
+)
+
+
+def admit_actions(draft: Draft) -> None:
+    draft.plan.runnable = draft.plan.transition
+    for rule in RULES if draft.plan.transition.actions else ():
+        rule(draft)
+
+
+def _describe(action: GraphAction) -> str:
+    return f"the {'probe' if is_probe(action) else action.task} of {action.resource} on {action.node}"

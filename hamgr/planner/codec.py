@@ -1,0 +1,100 @@
+"""Converts snapshots and their parts to JSON values and back."""
+
+from __future__ import annotations
+
+import base64
+import json
+import zlib
+from collections.abc import Mapping
+from dataclasses import fields, is_dataclass
+from typing import Any, TypeVar
+
+from hamgr.cib import directives, model
+from hamgr.cib.typed import checked
+from hamgr.cluster import node_rules, overrides, records
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.tree import Configured
+from hamgr.clusterfile import agents
+from hamgr.planner import snapshot
+from hamgr.scheduler import transition
+
+T = TypeVar("T")
+
+_TYPE = "$type"
+_MAX_UNPACKED = 64 * 2**20
+_MODULES = (agents, directives, model, node_rules, overrides, records, snapshot, transition)
+
+
+def _name_class(cls: type) -> str:
+    return f"{cls.__module__.rpartition('.')[2]}.{cls.__name__}"
+
+
+_CLASSES: dict[str, Any] = {
+    _name_class(each): each
+    for module in _MODULES
+    for each in vars(module).values()
+    if isinstance(each, type) and is_dataclass(each)
+}
+
+
+def encode(value: Any) -> Any:
+    """Return JSON values. Fields at their defaults are left out."""
+    match value:
+        case MembershipState():
+            return {_TYPE: "membership", "value": value.value}
+        case str() | int() | float() | None:
+            return value
+        case tuple():
+            return [encode(each) for each in value]
+        case frozenset():
+            return {_TYPE: "set", "value": encode(tuple(sorted(value)))}
+        case Configured():
+            return {_TYPE: "configuration", "value": encode(value.cib)}
+        case Mapping():
+            return {key: encode(each) for key, each in value.items()}
+    given = {item.name: each for item in fields(value) if (each := getattr(value, item.name)) != item.default}
+    return {_TYPE: _name_class(type(value)), **encode(given)}
+
+
+def decode(document: Any, expected: type[T]) -> T:
+    """Read the result of `encode`. Fields that a later version has added are ignored. Raises ValueError."""
+    try:
+        value = _decode(document)
+    except (AttributeError, KeyError, TypeError, RecursionError) as error:
+        raise ValueError(f"malformed {expected.__name__.lower()}: {error}") from None
+    if type(value) is not expected:
+        raise ValueError(f"the document is no {expected.__name__.lower()}")
+    return checked(value)
+
+
+def _decode(document: Any) -> Any:
+    if isinstance(document, list):
+        return tuple(map(_decode, document))
+    if not isinstance(document, dict):
+        return document
+    values = {key: _decode(each) for key, each in document.items()}
+    match values.pop(_TYPE, None):
+        case None:
+            return values
+        case "membership":
+            return MembershipState(values["value"])
+        case "set":
+            return frozenset(values["value"])
+        case "configuration":
+            return Configured.of(checked(values["value"]))
+        case name:
+            cls = _CLASSES[name]
+            return cls(**{item.name: values[item.name] for item in fields(cls) if item.name in values})
+
+
+def pack(value: Any) -> str:
+    """Return the encoded value as compressed text: etcd limits the size of a value."""
+    return base64.b64encode(zlib.compress(json.dumps(encode(value)).encode())).decode()
+
+
+def unpack(text: str, expected: type[T]) -> T:
+    """Read the result of `pack`. Raises ValueError."""
+    try:
+        return decode(json.loads(zlib.decompressobj().decompress(base64.b64decode(text), _MAX_UNPACKED)), expected)
+    except (zlib.error, RecursionError) as error:
+        raise ValueError(f"malformed {expected.__name__.lower()}: {error}") from None

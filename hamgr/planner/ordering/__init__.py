@@ -1,0 +1,1 @@
+"""Adds the edges that the scheduler cannot know of."""

@@ -1,0 +1,59 @@
+"""The ordering stage: it only adds edges."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import product
+
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import NodeState
+from hamgr.cluster.graph import following, reached
+from hamgr.cluster.ties import list_mandatory_orders
+from hamgr.cluster.tree import Configured
+from hamgr.planner.actions import is_probe
+from hamgr.planner.draft import Draft
+from hamgr.planner.ordering.disks import list_disk_edges
+from hamgr.planner.ordering.pending_starts import order_after_pending_starts
+from hamgr.scheduler.transition import Transition
+
+
+def order_actions(draft: Draft) -> None:
+    plan, configured, states = draft.plan, draft.configured, draft.plan.records.member_states
+    transition = order_after_pending_starts(plan.cib, plan.transition, draft.schedule, configured.companions)
+    edges = (*list_disk_edges(transition, states, configured), *_order_probes_before_promotions(transition, states))
+    transition = replace(transition, edges=(*transition.edges, *edges))
+    plan.transition = replace(transition, edges=(*transition.edges, *_order_dependent_stops(transition, configured)))
+
+
+def _order_dependent_stops(transition: Transition, configured: Configured) -> Iterator[tuple[int, int]]:
+    """Stop a group after its dependents. The scheduler drops these edges when another dependent is blocked."""
+    stops = [action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")]
+    if not stops:
+        return
+    after = following(transition.edges)
+    for order, firsts, thens in list_mandatory_orders(configured.cib):
+        if order.symmetrical is False or (order.first_action, order.then_action) != ("start", "start"):
+            continue
+        dependents = [stop.id for stop in stops if base_of(stop.resource) in thens]
+        needed = [stop.id for stop in stops if stop.resource in firsts and stop.resource not in configured.clones]
+        for early, late in product(dependents, needed):
+            if late not in reached(after, [early]) and early not in reached(after, [late]):
+                after[early].append(late)
+                yield early, late
+
+
+def _order_probes_before_promotions(transition: Transition, states: Iterable[NodeState]) -> Iterator[tuple[int, int]]:
+    """Edges to a promotion from the probes that may find the master: of an instance that ran there until its history
+    was dropped, or that is on record nowhere as running. Pacemaker has only a start wait for them."""
+    promotions = [action for action in transition.actions if action.kind == "rsc" and action.task == "promote"]
+    if not promotions:
+        return
+    entries = [(entry, state.name) for state in states for entry in state.resources]
+    ran = {(entry.id, node) for entry, node in entries if history.is_unprobed(entry)}
+    active = (entry for entry, _ in entries if history.is_active(entry))
+    found = {entry.id for entry in active if any(op.op_status != history.PENDING for op in entry.ops)}
+    probes = filter(is_probe, transition.actions)
+    for probe in (each for each in probes if (each.entry, each.node) in ran or each.entry not in found):
+        yield from ((probe.id, each.id) for each in promotions if base_of(each.resource) == base_of(probe.resource))

@@ -1,0 +1,40 @@
+"""Builds the scheduler's input from the configuration and the records."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from hamgr.cib.model import Cib
+from hamgr.cluster.bars import with_bars
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.records import Records
+from hamgr.cluster.removal import in_standby, kept, leaving
+from hamgr.planner.placement.node_bans import apply_node_rules
+from hamgr.planner.placement.parked_marks import add_mark_locations
+from hamgr.planner.placement.spread import spread_replicas
+
+
+class Assembler:
+    """Caches the part of the input that operation results do not change. Not thread-safe."""
+
+    def __init__(self, leader: str) -> None:
+        self._leader = leader
+        self._in_force = Memo[Cib]()
+
+    def assemble(self, configuration: Cib, records: Records, rules: Sequence[NodeRule]) -> Cib:
+        """Return the CIB with overrides, leaving nodes, node rules and all node states.
+
+        It always has quorum: for hamgr, that means being able to write to etcd.
+        """
+        names = leaving(configuration, records.states.keys() | records.memberships.keys())
+        leavers = {name: records.attributes.get(name, {}) for name in names}
+        cib = self._in_force.of(
+            (configuration, records.overrides, leavers, records.bars),
+            lambda: with_bars(in_standby(records.overrides.apply(kept(configuration, leavers)), names), records.bars),
+        )
+        states = tuple(records.states[node.name] for node in cib.nodes if node.name in records.states)
+        cib = replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=self._leader)
+        cib = add_mark_locations(cib)
+        return spread_replicas(apply_node_rules(cib, rules) if rules else cib, rules)

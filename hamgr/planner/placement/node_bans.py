@@ -1,0 +1,274 @@
+"""Where resources are not started for the time being: what the leader has seen in Kubernetes, as locations of its own.
+
+A resource that waits for an object is started nowhere before that is there; a cordoned node, or one that lacks its
+CSI driver or a kubelet that works, is not started on while another can. They are recorded, so that the next leader and
+`hamgr simulate --live` see the same, and they hold for starts alone: an instance that runs well stays where it is.
+Only the promoted role leaves a cordoned node, which is how `kubectl drain` begins. Pure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+
+from hamgr.cib import history
+from hamgr.cib.directives import BlockOnFailure
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
+from hamgr.cib.roles import PROMOTED, STOPPED, role_of
+from hamgr.cib.scores import INFINITY
+from hamgr.cluster.node_rules import (
+    ABSENT,
+    BEING_FENCED,
+    CLOSED,
+    CORDONED,
+    INCOMPLETE,
+    NO_DRIVER,
+    NO_FENCE,
+    NO_KUBELET,
+    SHARED,
+    TAINTED,
+    WAITS,
+    NodeRule,
+)
+from hamgr.cluster.templates import spec_in
+from hamgr.cluster.tree import is_unique, primitives, tree, values_of
+from hamgr.executor.ocf import RUNS
+from hamgr.executor.sets import is_in_step
+from hamgr.kube.objects import listed_in
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.state import entities
+
+_KEPT_OFF = (CORDONED, TAINTED, ABSENT)
+_LAST_RESORT = (NO_DRIVER, NO_KUBELET, BEING_FENCED)
+_SOFT = (*_KEPT_OFF, *_LAST_RESORT)
+_ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
+_UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
+_KEEPS_OFF = ("NoSchedule", "NoExecute")
+_NOT_ASKED = (
+    _UNSCHEDULABLE,
+    "node.kubernetes.io/not-ready",
+    "node.kubernetes.io/unreachable",
+)  # those hamgr judges itself
+_UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent")
+
+
+def apply_node_rules(cib: Cib, rules: Sequence[NodeRule]) -> Cib:
+    """The configuration with a location of score -INFINITY for each rule, save where the resource runs well."""
+    nodes = [node.name for node in cib.nodes]
+    states = {state.name: state for state in cib.node_states}
+    leaves = {resource.id: tuple(_leaves(resource)) for top in cib.resources for resource in tree(top)}
+    leaves |= {primitive.id: (primitive,) for primitive in primitives(cib)}
+    added = [
+        Location(one.id, one.resource, node=one.node, score=-INFINITY)
+        for rule in rules
+        if rule.resource in leaves and rule.code not in (CLOSED, NO_FENCE)
+        for one in ([replace(rule, node=node) for node in nodes] if not rule.node else [rule])
+        if not _is_exempt(one, states.get(one.node), leaves[one.resource])
+    ]
+    for top in cib.resources if rules else ():
+        if isinstance(top, Clone) and is_unique(top):
+            cordoned = {rule.node for rule in rules if rule.code == CORDONED and rule.resource == top.id}
+            added += _promoted_elsewhere(top, cordoned, cib.node_states)
+    blocks = [BlockOnFailure(rule.resource, rule.node, rule.code) for rule in rules if rule.code == NO_FENCE]
+    if not added and not blocks:
+        return cib
+    return replace(cib, constraints=(*cib.constraints, *added), directives=(*cib.directives, *blocks))
+
+
+def _promoted_elsewhere(clone: Clone, cordoned: Collection[str], states: Sequence[NodeState]) -> list[Location]:
+    """While a set has an instance on a cordoned node, the promoted role prefers the others that could have it at once.
+
+    A preference for them, not a ban: where none of them can, the set keeps its master.
+    """
+    ids = {leaf.id for leaf in _leaves(clone)}
+    found = [(state, e.id, role_of(e)) for state in states for e in state.resources if base_of(e.id) in ids]
+    if not any(state.name in cordoned and role != STOPPED for state, _, role in found):
+        return []
+    able = {state.name for state, name, role in found if role == PROMOTED or is_in_step(name, state.attributes)}
+    return [
+        Location(f"{CORDONED}-{clone.id}-promoted-on-{node}", clone.id, node=node, score=_ELSEWHERE, role=PROMOTED)
+        for node in sorted(able.difference(cordoned))
+    ]
+
+
+def is_ours(constraint_id: str) -> bool:
+    """Whether a constraint is one that `apply_node_rules` has made."""
+    return (
+        constraint_id.startswith(tuple(f"{code}-" for code in (WAITS, SHARED, INCOMPLETE, *_SOFT)))
+        and "-on-" in constraint_id
+    )
+
+
+def node_rules(
+    cib: Cib, nodes: Mapping[str, Mapping[str, Any]], tolerations: Mapping[str, Sequence[Any]]
+) -> tuple[NodeRule, ...]:
+    """A rule for each resource and each node that Kubernetes' own scheduler would not use for its pods.
+
+    nodes: the Node objects by name; a configured node without one is unknown to Kubernetes, as long as others are
+    known. tolerations: those of a primitive's pod template, by the primitive's id.
+    """
+    found = []
+    for name in dict.fromkeys([*nodes, *(node.name for node in cib.nodes if nodes and node.type == "member")]):
+        for top in cib.resources:
+            for leaf in _leaves(top):
+                if leaf.id in tolerations and (kept := _keeps_off(name, nodes.get(name), tolerations[leaf.id])):
+                    found.append(NodeRule(kept[0], top.id, name, kept[1]))
+                    break
+    return tuple(sorted(found, key=lambda rule: rule.id))
+
+
+def fence_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
+    """A rule for each resource and each of these nodes, which are up and still being fenced. Nothing begins there, so
+    what was stopped elsewhere to go back would be down for as long as that takes."""
+    return tuple(
+        NodeRule(BEING_FENCED, top.id, node, f"node {node} is being fenced")
+        for node in sorted(nodes)
+        for top in cib.resources
+    )
+
+
+def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
+    """A rule for each resource that has pods, and each of these nodes, whose kubelets do not work."""
+    with_pods = tolerations_of(cib) if nodes else {}
+    return tuple(
+        NodeRule(NO_KUBELET, top.id, node, f"node {node} has no kubelet that works")
+        for node in sorted(nodes)
+        for top in cib.resources
+        if any(leaf.id in with_pods for leaf in _leaves(top))
+    )
+
+
+def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
+    """What the pod template of each primitive that has one tolerates; one that Kubernetes holds is taken to tolerate
+    nothing, which costs no more than a place on a tainted node."""
+    found = {}
+    for primitive in (leaf for top in cib.resources for leaf in _leaves(top)):
+        if made_of := _pod_sources(primitive):
+            found[primitive.id] = _written_tolerations(made_of.get("template", ""))
+    return found
+
+
+def _pod_sources(primitive: Primitive) -> dict[str, str]:
+    """The parameters that its pod is made from; empty: it makes none."""
+    params = values_of(primitive)
+    return {name: params[name] for name in ("template", "template_from", "image") if params.get(name)}
+
+
+def _written_tolerations(template: str) -> tuple[Any, ...]:
+    return tuple(listed_in(spec_in(template), "tolerations"))
+
+
+def relax_bans(cib: Cib, rules: Sequence[NodeRule], now: int) -> tuple[NodeRule, ...]:
+    """Of the rules those in force: a resource that could run nowhere else may use a cordoned node, and last of all
+    wait for a driver, a kubelet, or the end of a fence. Asks the scheduler.
+
+    cib: without any of the rules.
+    """
+    left = _lifted(cib, rules, _KEPT_OFF, now)
+    return _lifted(cib, left, _SOFT, now) if any(rule.code in _LAST_RESORT for rule in left) else left
+
+
+def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: int) -> tuple[NodeRule, ...]:
+    """The rules without those of these codes that alone leave a resource without a node."""
+    soft = {rule.resource for rule in rules if rule.code in codes}
+    if not soft:
+        return tuple(rules)
+    starved = soft & _without_node(apply_node_rules(cib, rules), now)
+    if not starved:
+        return tuple(rules)
+    fewer = tuple(rule for rule in rules if rule.code not in codes or rule.resource not in starved)
+    freed = starved - _without_node(apply_node_rules(cib, fewer), now)
+    return tuple(rule for rule in rules if rule.code not in codes or rule.resource not in freed)
+
+
+def _without_node(cib: Cib, now: datetime | int) -> set[str]:
+    """The top resources of which some primitive is given no node; of a clone one of each instance."""
+    return {rsc.id for rsc in run(cib, now).resources if _is_left_out(rsc)}
+
+
+def _is_left_out(rsc: entities.Resource) -> bool:
+    wholes = rsc.children if rsc.is_clone() else [rsc]
+    return all(any(leaf.assigned_to is None for leaf in whole.leaves()) for whole in wholes)
+
+
+def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[Any]) -> tuple[str, str] | None:
+    """Why Kubernetes' scheduler would put no pod with these tolerations on a node: code and phrase; None: it would."""
+    if node is None:
+        return ABSENT, f"node {name} has no Node object in Kubernetes"
+    spec = node.get("spec") or {}
+    unschedulable = {"key": _UNSCHEDULABLE, "effect": "NoSchedule"}
+    if spec.get("unschedulable") and not _tolerated(unschedulable, tolerations):
+        return CORDONED, f"node {name} is cordoned"
+    for taint in spec.get("taints") or []:
+        if taint.get("key") in _NOT_ASKED or taint.get("effect") not in _KEEPS_OFF:
+            continue
+        if not _tolerated(taint, tolerations):
+            return TAINTED, f"node {name} has the taint {taint.get('key')}:{taint['effect']}"
+    return None
+
+
+def _tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
+    return any(isinstance(one, Mapping) and _tolerates(one, taint) for one in tolerations)
+
+
+def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
+    """As Kubernetes matches them (Toleration.ToleratesTaint): empty key and effect match every one."""
+    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
+        return False
+    if toleration.get("key") and toleration["key"] != taint.get("key"):
+        return False
+    if toleration.get("operator") == "Exists":
+        return True
+    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
+
+
+def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:
+    """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it with a kubelet
+    that will not start that pod, nor where the pod has failed, or gone during its start, and Kubernetes would not put
+    it."""
+    if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
+        return False
+    if rule.code not in (*_KEPT_OFF, NO_KUBELET):
+        return True
+    pods = {leaf.id for leaf in leaves if _pod_sources(leaf)}
+    entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]
+    if not entries or any(history.may_run(entry) for entry in entries):  # what was forgotten may serve
+        return True
+    if rule.code == NO_KUBELET or any(map(_was_started_in_vain, entries)):
+        return False
+    return history.fail_counts(state).keys().isdisjoint(entry.id for entry in entries)
+
+
+def _was_started_in_vain(entry: ResourceHistory) -> bool:
+    """Such a start is on record as a probe that has found nothing."""
+    last = _newest(entry.ops)
+    return entry.started is not None and last is not None and last.operation == "monitor"
+
+
+def runs_well(state: NodeState, ids: Collection[str]) -> bool:
+    """Whether one of these primitives or instances is up on a node, by its history, and none has failed there."""
+    last = [_newest(entry.ops) for entry in state.resources if entry.id in ids or base_of(entry.id) in ids]
+    up = [op for op in last if op is not None and op.operation in _UP]
+    return any(_is_fine(op) for op in up) and not any(_is_failure(op) for op in up)
+
+
+def _newest(ops: Sequence[OpRecord]) -> OpRecord | None:
+    """A notification says nothing of how an instance fares."""
+    return max((op for op in ops if op.operation != "notify"), key=lambda op: op.call_id, default=None)
+
+
+def _is_fine(op: OpRecord) -> bool:
+    return op.op_status == history.PENDING or (op.op_status == history.DONE and op.rc in RUNS)
+
+
+def _is_failure(op: OpRecord) -> bool:
+    """A probe that found nothing is none."""
+    found_nothing = op.operation == "monitor" and not op.interval_ms and op.op_status == history.DONE and op.rc == 7
+    return not found_nothing and not _is_fine(op)
+
+
+def _leaves(resource: Resource) -> Iterator[Primitive]:
+    return (one for one in tree(resource) if isinstance(one, Primitive))

@@ -1,0 +1,199 @@
+"""What a change would lead to: an edited snapshot is planned, and the plans are simulated."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from typing import Any
+
+from hamgr.api.incidents import interrupts, stops
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib, Primitive
+from hamgr.cib.roles import PROMOTED
+from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.overrides import Override, Overrides
+from hamgr.cluster.tree import Configured, tree, whole_of
+from hamgr.clusterfile.agents import Agents
+from hamgr.executor.sets import promotion_score
+from hamgr.kube.objects import pod_name
+from hamgr.planner.decisions import facts
+from hamgr.planner.parked_starts import may_stay
+from hamgr.planner.result import Plan, Wait
+from hamgr.planner.snapshot import Snapshot
+from hamgr.planner.stages import plan
+from hamgr.scheduler.engine import run
+from hamgr.scheduler.output import sentences
+from hamgr.scheduler.output.explain import Candidate, accounts
+from hamgr.scheduler.simulator import execute, view
+from hamgr.scheduler.transition import SummaryLine, Transition
+
+
+@dataclass(frozen=True, slots=True)
+class Foresight:
+    """changes: what would be done, a line a resource. places: where each primitive would run in the end, with its role.
+    interrupted: what serves and would not for a while, as people call it: groups, not their members.
+    """
+
+    changes: tuple[SummaryLine, ...]
+    places: Mapping[str, Mapping[str, str]]
+    interrupted: tuple[str, ...]
+    told: tuple[Mapping[str, Any], ...] = field(default=())  # the changes as `facts` has them, by whole
+    in_turn: frozenset[str] = frozenset()  # the wholes of which a pod waits for another application, without standby
+    postponed: tuple[Wait, ...] = ()  # the restarts and switchovers of sets that would have to wait
+
+    @property
+    def stopped(self) -> tuple[str, ...]:
+        """What something is stopped of, by whole: also one of a clone's instances."""
+        return tuple(dict.fromkeys(str(one["whole"]) for one in self.told if "whole" in one and stops(one)))
+
+    @property
+    def fenced(self) -> tuple[str, ...]:
+        """The nodes that would be fenced."""
+        return tuple(line.node for line in self.changes if line.task)
+
+
+def foresee(snapshot: Snapshot) -> Foresight:
+    """Return what the cluster would do from this snapshot on, if every action succeeded."""
+    first = plan(snapshot)
+    changes = (*first.transition.summary, *first.later_restarts)
+    told = [facts(line, first.cib) for line in changes]
+    interrupted = dict.fromkeys(str(one["whole"]) for one in told if "whole" in one and interrupts(one))
+    in_turn = frozenset(_in_turn(first.cib, first.transition, snapshot.agents))
+    there = places(simulate_outcome(snapshot, first), snapshot.now)
+    return Foresight(changes, there, tuple(interrupted), tuple(told), in_turn, first.postponed)
+
+
+def _in_turn(cib: Cib, transition: Transition, agents: Agents) -> Iterator[str]:
+    early = may_stay(transition, Configured.of(cib), agents)
+    for start in (each for each in transition.actions if each.task == "start" and each.params.keys() & MAKE_PODS):
+        if pod_name(start.resource, start.node) not in early and (whole := whole_of(cib, start.resource)) is not None:
+            yield whole.id
+
+
+def simulate_outcome(snapshot: Snapshot, first: Plan) -> Cib:
+    """Return the state after a plan. A primary that moves with its disk needs a second plan to regain its role."""
+    paper, summary = execute(first.cib, first.transition, snapshot.now).cib, first.transition.summary
+    promoted = {base_of(line.resource) for line in summary if line.next_role == PROMOTED}
+    left = (line for line in summary if line.role == PROMOTED and base_of(line.resource) not in promoted)
+    if not (moved := [line for line in left if line.action == "move"]):
+        return paper
+    for line in moved:  # its agent gives it a score once it runs
+        state = history.set_attributes(history.node_state(paper, line.dest), promotion_score(line.resource, 1))
+        paper = history.with_node_state(paper, state)
+    second = plan(advance_snapshot(snapshot, paper))
+    return execute(second.cib, second.transition, snapshot.now).cib
+
+
+def advance_snapshot(snapshot: Snapshot, outcome: Cib) -> Snapshot:
+    """Return the snapshot after a simulated plan, with nothing left running."""
+    idle = replace(snapshot.activity, running=(), failures=(), node_fences=frozenset(), pod_fences=frozenset())
+    return replace(snapshot, activity=idle).with_states(outcome.node_states)
+
+
+def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:
+    """Where each primitive runs, by what is recorded: its nodes, each with the role there."""
+    found: dict[str, dict[str, str]] = {}
+    for one in view(cib, now).resources:
+        found.setdefault(one.id, {})[one.node] = one.role
+    return found
+
+
+def obstacle(snapshot: Snapshot, resource: str, node: str, role: str) -> str:
+    """Why a resource would not be on a node, asked with the order that sends it there; empty: it would be."""
+    planned = plan(snapshot)
+    cib, now = planned.cib, snapshot.now
+    there = places(execute(cib, planned.transition, now).cib, now)
+    if _is_on(roles_of(there, parts(cib, resource)), node, role):
+        return ""
+    if waits := [wait for wait in planned.postponed if base_of(wait.resource) in parts(cib, resource)]:
+        return waits[0].reason
+    found = accounts(run(cib, now, explain=True), resource)
+    here = [account for account in found if role and node in account.nodes]  # a role goes to the instance that is there
+    for account in here:
+        if reasons := (*account.circumstances, *account.unpromotable):
+            return sentences.circumstance(reasons[0]).rstrip(".")
+    for account in here or found:
+        if account.circumstances:
+            return sentences.circumstance(account.circumstances[0]).rstrip(".")
+        for candidate in account.candidates:
+            if candidate.node == node and (why := _against(candidate)):
+                return why
+    return "the scheduler puts it elsewhere"
+
+
+def _against(candidate: Candidate) -> str:
+    """What weighs most against a node."""
+    if candidate.unfit:
+        return sentences.UNFIT[candidate.unfit]
+    worst = min(candidate.steps, key=sentences.change, default=None)
+    return "" if worst is None or sentences.change(worst) >= 0 else sentences.step(worst)
+
+
+def parts(cib: Cib, resource: str) -> tuple[str, ...]:
+    """The primitives that a resource consists of; itself where it is one."""
+    found = (part for top in cib.resources for part in tree(top) if part.id == resource)
+    return tuple(leaf.id for part in found for leaf in tree(part) if isinstance(leaf, Primitive))
+
+
+def roles_of(there: Mapping[str, Mapping[str, str]], primitives: Collection[str]) -> dict[str, str]:
+    """Of such `places` the nodes with one of these primitives or a numbered instance of one, and the highest role."""
+    found: dict[str, str] = {}
+    for name, on in there.items():
+        if name in primitives or base_of(name) in primitives:
+            found |= {node: role for node, role in on.items() if found.get(node) != PROMOTED}
+    return found
+
+
+def runs(cib: Cib, resource: str, now: int) -> dict[str, str]:
+    """The nodes on which anything of a resource is on record as running, with its role there."""
+    return roles_of(places(cib, now), parts(cib, resource))
+
+
+def _is_on(roles: Mapping[str, str], node: str, role: str) -> bool:
+    """role: empty for any."""
+    return node in roles and role in ("", roles[node])
+
+
+def _unsettled(observe: Callable[[], Snapshot]) -> set[str]:
+    """What the scheduler has something left to do about: a set gets where it is going in several transitions."""
+    planned = plan(observe())
+    return {base_of(line.resource) for line in planned.transition.summary} | {
+        base_of(w.resource) for w in planned.postponed
+    }
+
+
+def fulfilled(
+    overrides: Overrides,
+    assemble: Callable[[], Cib],
+    now: int,
+    moving: Callable[[], Collection[str]],
+    observe: Callable[[], Snapshot],
+) -> Overrides:
+    """Without the orders that were to hold until they are carried out, and are; the same object where none is.
+
+    moving: the primitives, by their configured ids, of which something is under way or still to be done.
+    """
+    entries = overrides.entries()
+    once = {
+        name: entries[name] for name, signature in overrides.signatures.items() if signature.once and name in entries
+    }
+    if not once:
+        return overrides
+    cib = assemble()
+    unsure = {base_of(entry.id) for state in cib.node_states for entry in state.resources if history.is_unsure(entry)}
+    busy = unsure.union(moving())
+    there, unsettled = cache(partial(places, cib, now)), cache(partial(_unsettled, observe))  # once for all orders
+    for name, order in once.items():
+        primitives = parts(cib, order.resource if isinstance(order, Override) else name.split("/")[1])
+        if busy.intersection(primitives):
+            continue
+        roles = roles_of(there(), primitives)
+        if isinstance(order, Override):
+            is_done = _is_on(roles, order.node, order.role) is (order.score > 0) and unsettled().isdisjoint(primitives)
+        else:
+            is_done = not roles  # a restart: it is stopped, and may run again
+        if is_done or not primitives:  # or gone from the cluster file
+            overrides = overrides.without(name)
+    return overrides

@@ -1,0 +1,1 @@
+"""Rules for replicated sets: which instance may restart, and which may be primary."""

@@ -1,0 +1,24 @@
+"""The replication stage: each rule may add directives and take the scheduler's new answer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from hamgr.cib.instances import base_of
+from hamgr.planner.draft import Draft
+from hamgr.planner.replication import primary, rolling
+
+RULES: tuple[Callable[[Draft], None], ...] = (
+    primary.keep_primary_off_failed_nodes,
+    rolling.restart_one_at_a_time,
+    primary.keep_primary_without_successor,
+    primary.replace_failed_primary,
+    primary.forbid_second_primary,
+)
+
+
+def apply_replication_rules(draft: Draft) -> None:
+    demotions = (action for action in draft.plan.transition.actions if action.task == "demote")
+    draft.plan.wanted_demotions = frozenset(base_of(action.resource) for action in demotions)
+    for rule in RULES:
+        rule(draft)
