@@ -599,6 +599,22 @@ class AskRest(Request[Rest]):
 
 
 @dataclass(frozen=True, slots=True)
+class Snapshots:
+    """packed: compressed snapshots, by the number of the transition that each has led to."""
+
+    packed: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class ListSnapshots(Request[Snapshots]):
+    """Returns the planner's input for this leader's last ten transitions."""
+
+    kind = "snapshots"
+    only_asks = True
+    answer = Snapshots
+
+
+@dataclass(frozen=True, slots=True)
 class Debug(Request[Performed]):
     """Carries out one action of a resource's agent now. task: monitor, start, stop, promote or demote.
 

@@ -26,10 +26,12 @@ from hamgr import __version__
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.incidents import incidents, seconds
+from hamgr.api.requests import ListSnapshots
 from hamgr.api.status import complete
 from hamgr.cib.fence_parameters import is_secret
 from hamgr.cli.connection import open_kube, open_store, target
 from hamgr.cli.exits import CommandError
+from hamgr.cli.leader_client import ask_through
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, output_option
@@ -45,7 +47,10 @@ from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET
 from hamgr.masking import READ, Mask, is_secret_name, secrets_in
+from hamgr.planner import codec
 from hamgr.planner.published import ACTIVITY
+from hamgr.planner.redaction import redact_snapshot
+from hamgr.planner.snapshot import Snapshot
 from hamgr.store.errors import StoreError
 from hamgr.store.eventlog import EVENTS, read_events
 from hamgr.store.membership import MEMBERS
@@ -58,6 +63,7 @@ _UNIT = "hamgrd"
 _JOURNAL_LINES = 50_000
 _JOURNAL_S = 30.0
 _LOGS_S = 5.0
+_SNAPSHOTS_S = 15.0
 _SECRET_S = 2.0
 _ELSEWHERE = (CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
 """Keys of etcd that have files of their own in a report, are nobody's business, or are secret."""
@@ -95,7 +101,7 @@ def report(ctx: click.Context, since: float | None, file: Path | None, output: s
     """Write all that is on record into one archive, without secrets.
 
     It is for a bug report or an auditor: status, incidents, events, fences, the cluster file with its history, what
-    operators have ordered, versions, and the logs of all daemons that answer.
+    operators have requested, snapshots for `hamgr simulate`, versions, and the logs of all daemons that answer.
     """
     store = open_store(target(ctx))
     try:
@@ -130,6 +136,7 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
         ("the cluster file", lambda _store, _since, report: _configuration(kept, report)),
         ("what operators have ordered", _overrides),
         ("the records in etcd", _records),
+        ("the planner's snapshots", _snapshots),
         ("versions", _versions),
         ("the daemons' logs", _logs),
         ("this machine's journal", _journal),
@@ -274,6 +281,19 @@ def _overrides(store: Store, _since: float, made: Report) -> None:
 def _records(store: Store, _since: float, made: Report) -> None:
     values = store.read().values
     made.document("records.json", {key: value for key, value in values.items() if not key.startswith(_ELSEWHERE)})
+
+
+def _snapshots(store: Store, since: float, made: Report) -> None:
+    def add(name: str, snapshot: Snapshot) -> None:
+        redacted = redact_snapshot(snapshot, made.mask, lambda key: key in private_parameters() or is_secret_name(key))
+        made.files[f"snapshots/{name}.json"] = json.dumps(codec.encode(redacted), indent=1) + "\n"
+
+    live = read_live(store)
+    add("now", live.snapshot)
+    recent = ask_through(store, ListSnapshots(), _SNAPSHOTS_S).packed if live.dc else {}
+    for number, packed in recent.items():
+        if (snapshot := codec.unpack(packed, Snapshot)).now >= since:
+            add(f"transition-{int(number)}", snapshot)
 
 
 def _versions(store: Store, _since: float, made: Report) -> None:

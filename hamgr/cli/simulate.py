@@ -68,7 +68,7 @@ def _expand_abbreviation(word: str) -> str:
 
 
 @click.command(context_settings={"token_normalize_func": _expand_abbreviation, "max_content_width": 110})
-@click.argument("file", required=False, metavar="CIB.xml|FILE.yaml|--live")
+@click.argument("file", required=False, metavar="CIB.xml|FILE.yaml|SNAPSHOT.json|--live")
 @click.option("--live", is_flag=True, help="Simulate the running cluster.")
 @click.option("--with", "with_file", metavar="FILE", callback=_nonempty, help="With --live: as if FILE were applied.")
 @click.option("--config", metavar="FILE", callback=_nonempty, help="hamgrd's settings file, for --live.")
@@ -90,7 +90,7 @@ def _expand_abbreviation(word: str) -> str:
 def simulate(**options: Any) -> int:
     """Show what the cluster would do: current status, what changes, its execution, status afterwards.
 
-    CIB.xml is a Pacemaker CIB, FILE.yaml a cluster file.
+    CIB.xml is a Pacemaker CIB, FILE.yaml a cluster file, SNAPSHOT.json a snapshot out of `hamgr report`.
     """
     return _run(Options(**options))
 
@@ -145,20 +145,52 @@ def _moment(text: str) -> int:
     return moment
 
 
-def _input(options: Options) -> tuple[Cib, ClusterFile | None]:
+@dataclass(frozen=True, slots=True)
+class _Decision:
+    cib: Cib
+    file: ClusterFile | None
+    now: int
+    transition: Transition
+
+
+def _decide(options: Options) -> _Decision:
     if bool(options.file) == options.live:
         raise CommandError("name one thing to simulate: a CIB.xml, a cluster file, or --live", Exit.USAGE)
     if options.with_file and not options.live:
         raise CommandError("--with FILE changes what --live simulates: add --live, or name the file alone", Exit.USAGE)
-    cib, file = (
-        simulate_input.live(options.config, options.with_file)
-        if not options.file
-        else simulate_input.from_file(options.file)
-    )
-    cib = replace(cib, decide_as=options.decide_as or (LATEST if file is None else NATIVE))
+    now = _moment(options.at)
+    if not options.file or options.file.endswith(".json"):
+        return _plan(options, now)
+    cib, file = simulate_input.from_file(options.file)
+    cib = _inject(options, replace(cib, decide_as=options.decide_as or (LATEST if file is None else NATIVE)))
+    return _Decision(cib, file, now, schedule(cib, now))
+
+
+def _plan(options: Options, now: int) -> _Decision:
+    """Decide as the daemon does. A CIB needs none of these imports."""
+    from hamgr.cli.simulate_snapshot import read_live_snapshot, read_snapshot_file
+    from hamgr.planner.placement.assembly import Assembler
+    from hamgr.planner.stages import plan
+
+    file: ClusterFile | None = None
+    if options.file:
+        snapshot = read_snapshot_file(options.file)
+    else:
+        snapshot, file = read_live_snapshot(options.config, options.with_file)
+    if options.decide_as:
+        snapshot = snapshot.with_configuration(replace(snapshot.configured.cib, decide_as=options.decide_as))
+    injected = _inject(options, Assembler(snapshot.leader).assemble(snapshot.configured.cib, snapshot.records, ()))
+    snapshot = replace(snapshot.with_states(injected.node_states), now=now if options.at else snapshot.now)
+    planned = plan(snapshot)
+    for wait in planned.list_waits():
+        print(f"note: {wait}", file=sys.stderr)
+    return _Decision(planned.cib, file, snapshot.now, planned.transition)
+
+
+def _inject(options: Options, cib: Cib) -> Cib:
     for name in (*options.node_up, *options.node_down, *options.node_fail):
         _known_node(name, cib)
-    return simulator.inject(cib, options.node_up, options.node_down, options.node_fail), file
+    return simulator.inject(cib, options.node_up, options.node_down, options.node_fail)
 
 
 def main(argv: list[str]) -> int:
@@ -187,10 +219,9 @@ def main(argv: list[str]) -> int:
 
 
 def _run(options: Options) -> int:
-    now = _moment(options.at)
-    cib, file = _input(options)
+    decision = _decide(options)
+    cib, now, transition = decision.cib, decision.now, decision.transition
     failing = _failures(options.op_fail, cib, now)
-    transition = schedule(cib, now)
     for warning in transition.warnings:
         print(f"warning: {warning}", file=sys.stderr)
     if options.why:
@@ -199,7 +230,7 @@ def _run(options: Options) -> int:
         simulation = simulator.execute(cib, transition, now, failing)
         for key in _unhappened(failing, simulation):
             print(f"warning: --op-fail: there is no {key} in this transition, so it cannot fail", file=sys.stderr)
-        waits = _waits(file, cib, transition, now)
+        waits = _waits(decision.file, cib, transition, now)
         show = _text if options.output == "text" else _json
         sys.stdout.write(_written(show(cib, now, transition, simulation, waits), options.output))
     if options.show_scores and options.output == "text":

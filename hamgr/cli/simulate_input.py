@@ -1,4 +1,4 @@
-"""What ``hamgr simulate`` may be asked about: a CIB, a cluster file, or the running cluster. Imports on demand."""
+"""Reads a CIB or a cluster file for ``hamgr simulate``."""
 
 from __future__ import annotations
 
@@ -67,28 +67,3 @@ def no_resource(name: str, work: WorkingSet) -> CommandError:
 def resource_names(work: WorkingSet) -> list[str]:
     """What a resource may be called by people: its id, an instance with and without its number."""
     return list(dict.fromkeys(name for rsc in work.by_id.values() for name in (rsc.id.partition(":")[0], rsc.id)))
-
-
-def live(config: str, with_file: str = "") -> tuple[Cib, ClusterFile]:
-    """What the leader would put to the scheduler now, and by which file; from etcd. Raises CommandError, StoreError.
-
-    ``config`` is the path of hamgrd's settings file; empty: the usual places. ``with_file`` is a cluster file that
-    takes the place of the one in force.
-    """
-    from pathlib import Path
-
-    from hamgr.cli.connection import open_store, resolve
-    from hamgr.cli.live import read_live
-    from hamgr.planner.stages import plan
-
-    store = open_store(resolve(Path(config) if config else None))
-    try:
-        found = read_live(store)
-        if not with_file:
-            return plan(found.snapshot).cib, found.cluster_file
-        from hamgr.cli.cluster_file import read_cluster_file
-
-        file = read_cluster_file(Path(with_file))[0]
-        return plan(found.snapshot.with_configuration(file.to_live_cib())).cib, file
-    finally:
-        store.close()

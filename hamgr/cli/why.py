@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import asdict, replace
 
 import click
 
@@ -16,8 +17,10 @@ from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
 from hamgr.planner.preview import roles_of
+from hamgr.planner.stages import plan
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
+from hamgr.scheduler.state.constants import Variant
 from hamgr.scheduler.state.working_set import WorkingSet
 
 # What can be done about a step that keeps a resource off a node; RESOURCE and NODE are filled in.
@@ -59,14 +62,37 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     live.require_resource(resource, instances=True)
     if node:
         live.require_node(node)
-    work = run(live.cib(), live.now, explain=True)
-    found = accounts(work, resource)
+    planned = plan(live.snapshot)
+    work = run(planned.cib, live.now, explain=True)
+    found = explain_placement(work, resource)
+    names = {name for account in found for name in (account.resource, base_of(account.resource))}
+    waits = [wait for wait in planned.list_waits() if wait.resource in names]
     remedies = what_helps(work, resource, node)
     if output != TEXT:
-        click.echo(as_document({"why": render.plain(found), "would-change": remedies}, output))
+        document = {"why": render.plain(found), "waiting": list(map(asdict, waits)), "would-change": remedies}
+        click.echo(as_document(document, output))
         return Exit.OK
     click.echo(fitted("\n\n".join(_told(found, remedies, node))))
+    if waits:
+        click.echo(fitted("\n".join(["", "Waiting:", *(f"  * {wait}" for wait in waits)])))
     return Exit.OK
+
+
+def explain_placement(work: WorkingSet, resource: str) -> list[Account]:
+    """Return a resource's accounts. A group's first member chooses the node, so a later one gets that one's scores."""
+    found = list(accounts(work, resource))
+    for index, account in enumerate(found):
+        group = work.by_id[account.resource].parent
+        if (
+            group is None
+            or group.variant != Variant.GROUP
+            or any(each.resource == group.children[0].id for each in found)
+        ):
+            continue
+        first = accounts(work, group.children[0].id)[0]
+        if account.next_node and account.next_node == first.next_node:
+            found[index] = replace(account, candidates=first.candidates)
+    return found
 
 
 def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from operator import is_
+from operator import attrgetter, is_
 from typing import Any, TypeGuard
 
 import structlog
@@ -280,6 +280,8 @@ class ClusterState:
 
     def set_state(self, state: NodeState) -> None:
         before = self.state(state.name)
+        if state.resources is not before.resources:  # in etcd's order, which the next leader and the commands see
+            state = replace(state, resources=tuple(sorted(state.resources, key=attrgetter("id"))))
         if state.name in self._states and state == before:
             return  # the same object stays, and with it all that was worked out from it
         self._states[state.name] = state

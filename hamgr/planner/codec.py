@@ -20,7 +20,7 @@ from hamgr.scheduler import transition
 
 T = TypeVar("T")
 
-_TYPE = "$type"
+TYPE = "$type"
 _MAX_UNPACKED = 64 * 2**20
 _MODULES = (agents, directives, model, node_rules, overrides, records, snapshot, transition)
 
@@ -41,19 +41,19 @@ def encode(value: Any) -> Any:
     """Return JSON values. Fields at their defaults are left out."""
     match value:
         case MembershipState():
-            return {_TYPE: "membership", "value": value.value}
+            return {TYPE: "membership", "value": value.value}
         case str() | int() | float() | None:
             return value
         case tuple():
             return [encode(each) for each in value]
         case frozenset():
-            return {_TYPE: "set", "value": encode(tuple(sorted(value)))}
+            return {TYPE: "set", "value": encode(tuple(sorted(value)))}
         case Configured():
-            return {_TYPE: "configuration", "value": encode(value.cib)}
+            return {TYPE: "configuration", "value": encode(value.cib)}
         case Mapping():
             return {key: encode(each) for key, each in value.items()}
     given = {item.name: each for item in fields(value) if (each := getattr(value, item.name)) != item.default}
-    return {_TYPE: _name_class(type(value)), **encode(given)}
+    return {TYPE: _name_class(type(value)), **encode(given)}
 
 
 def decode(document: Any, expected: type[T]) -> T:
@@ -73,7 +73,7 @@ def _decode(document: Any) -> Any:
     if not isinstance(document, dict):
         return document
     values = {key: _decode(each) for key, each in document.items()}
-    match values.pop(_TYPE, None):
+    match values.pop(TYPE, None):
         case None:
             return values
         case "membership":

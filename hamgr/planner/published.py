@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 
+from hamgr.api.requests import Snapshots
 from hamgr.cluster.node_rules import INCOMPLETE, NO_FENCE
 from hamgr.cluster.records import Records
 from hamgr.planner import codec
-from hamgr.planner.snapshot import Activity
+from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.store.store import Store
 from hamgr.store.values import Json
 
 ACTIVITY = "activity"
+_ANSWER_BYTES = 1_000_000  # etcd takes 1.5 MB
 
 
 def pack_activity(activity: Activity, leader_id: str) -> Json:
@@ -30,3 +33,14 @@ def read_activity(store: Store, records: Records) -> Activity:
 def infer_activity(records: Records) -> Activity:
     """For a cluster without a leader, or with a leader of version 0.1.0."""
     return Activity(bans=tuple(rule for rule in records.rules if rule.code not in (INCOMPLETE, NO_FENCE)))
+
+
+def pack_snapshots(recent: Mapping[int, Snapshot]) -> Snapshots:
+    """Return as many of the newest snapshots as fit into one answer."""
+    packed, room = {}, _ANSWER_BYTES
+    for number in sorted(recent, reverse=True):
+        text = codec.pack(recent[number])
+        if (room := room - len(text)) < 0:
+            break
+        packed[str(number)] = text
+    return Snapshots(packed)

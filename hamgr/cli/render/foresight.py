@@ -49,7 +49,7 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
         away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
         if away and name in seen.in_turn:
-            away += ", and for as long as what it waits for, and up to 10 s more: no standby can wait for its turn"
+            away += ", plus the start of its dependencies and up to 10 s to create the pod"
         elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
             away += ", once a standby is warm there (up to 10 s; where none can be parked it is away for those, too)"
         yield f"  {name} {verb}{away}{blocked}"

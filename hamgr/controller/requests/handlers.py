@@ -7,6 +7,7 @@ or refused with a sentence and an exit code.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 import structlog
@@ -42,6 +43,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import OUT_OF_SERVICE
+from hamgr.planner.published import pack_snapshots
 from hamgr.store.leadership import Leadership
 from hamgr.store.requests import Request
 from hamgr.store.store import Store
@@ -73,6 +75,7 @@ Reply = (
     | api.Probed
     | api.Removed
     | api.Rest
+    | api.Snapshots
     | api.Struck
     | api.Switched
     | api.Topology
@@ -173,6 +176,7 @@ class RequestHandlers:
             api.Trace: self._trace,
             api.Unfence: self._unfence,
             api.AskRest: self._ask_rest,
+            api.ListSnapshots: lambda _order, _by: Inquiry(partial(pack_snapshots, leader.recent_snapshots)),
             api.RemoveOverrides: self._orders.remove,
             api.Restart: self._restart,
             api.SetAttribute: self._set_attribute,

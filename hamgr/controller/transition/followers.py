@@ -75,8 +75,11 @@ def as_reloaded(done: Result, state: NodeState) -> Result:
     """The reload of a promoted instance as a find, by the new definition. On record as a start, which is Pacemaker's
     way, only a recurring monitor would tell of its role, and these end with a leader or before a demotion."""
     is_promoted = any(entry.id == done.resource and role_of(entry) == PROMOTED for entry in state.resources)
-    if done.operation != "reload-agent" or done.failed or not is_promoted:
+    if done.operation != "reload-agent" or done.failed:
         return done
+    if not is_promoted:  # it replaces the record of the start, from which previews estimate the downtime
+        last = next((_last(entry) for entry in state.resources if entry.id == done.resource), None)
+        return replace(done, exec_time=last.exec_time) if last is not None and last.operation == "start" else done
     return replace(done, operation="monitor", brought_by="start", rc=_PROMOTED_RC, target_rc=_PROMOTED_RC)
 
 

@@ -80,7 +80,7 @@ def _release_role(draft: Draft, primary: Peer, reason: str, *, colocations: bool
 
 
 def keep_primary_off_failed_nodes(draft: Draft) -> None:
-    """Ignore preferences that would move a working primary to a node where one of its replicas has failed.
+    """Do not let another resource's preference move a working primary to a node where a replica has failed.
 
     That replica cannot go first, so the primary would hand over, move, and take the role back: two switchovers.
     """
@@ -95,7 +95,8 @@ def keep_primary_off_failed_nodes(draft: Draft) -> None:
             node for node in targets if members & set(map(base_of, history.fail_counts(plan.records.state(node))))
         }
         locations = (one for one in plan.cib.constraints if isinstance(one, Location) and 0 < one.score < INFINITY)
-        drawing = [one for one in locations if one.node in failed and one.rsc in bound_to(plan.cib, [name])]
+        others = bound_to(plan.cib, [name]) - bound_to(plan.cib, [name], by=())
+        drawing = [one for one in locations if one.node in failed and one.rsc in others]
         if drawing:
             cib, transition = draft.try_directives(SuspendConstraint(name, one.id, "replica-failed") for one in drawing)
             if not has_task(transition, "demote", [primary]):

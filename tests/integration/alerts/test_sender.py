@@ -137,6 +137,7 @@ def test_who_does_not_keep_up_loses_the_oldest(desk: Desk) -> None:
     (desk.directory / "go").touch()
     wait_until(lambda: desk.arrived("x.7"))
     assert not desk.arrived("x.2")
+    desk.sender.close(100)  # a delivery that outlived the directory would log its timeout into another test
 
 
 @pytest.mark.parametrize(

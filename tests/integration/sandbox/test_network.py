@@ -113,7 +113,7 @@ def test_pods_have_addresses_that_everybody_reaches(wire: Wire) -> None:
     private = ["unshare", "--mount", "sh", "-c"]
     script = (
         "mount -t tmpfs none /run/netns && mount --make-shared /run/netns && "
-        f"{sys.executable} -c '{POD}' {{}} && ip netns exec two {sys.executable} -S -c '{SERVER}' 0.0.0.0 80"
+        f"{sys.executable} -c '{POD}' {{}} && exec ip netns exec two {sys.executable} -S -c '{SERVER}' 0.0.0.0 80"
     )
     with ExitStack() as servers:
         for node in (1, 2):

@@ -16,6 +16,7 @@ from contextlib import suppress
 from random import Random
 
 import pytest
+from fixtures.command_view import ComparesPlans
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 from fixtures.leader_world import NODES
@@ -30,6 +31,10 @@ HAVE_FAILED = (2310,)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the scheduler is being asked", "nothing against it")
+
+
+class ComparedDay(ComparesPlans, SetDay):
+    pass
 
 
 def some_features(chance: Random) -> list[str]:
@@ -223,7 +228,7 @@ def untruths(day: SetDay, undo: dict[str, object]) -> list[str]:
 def test_a_master_serves_whenever_one_may(seed: int) -> None:
     chance, delays = Random(seed), Random(f"delays {seed}")
     features = some_features(chance)
-    day = SetDay(file_with(*features))
+    day = ComparedDay(file_with(*features))
     with suppress(Refusal):
         day.order("ticket", ticket="t", granted=True)
     day.rest()

@@ -15,6 +15,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
+from fixtures.command_view import ComparesPlans
 from fixtures.day_world import SetDay, file_with
 from fixtures.desk import Desk
 from fixtures.leader_world import NODES, POWER_FENCING, World
@@ -57,7 +58,7 @@ class Order(NamedTuple):
         return f"order: {{{sides}, symmetrical: {str(self.symmetrical).lower()}}}"
 
 
-class OrderedDay(SetDay):
+class OrderedDay(ComparesPlans, SetDay):
     """Holds each operation against the orders when it begins."""
 
     def __init__(self, base: str, shapes: dict[str, str], orders: list[Order], *features: str) -> None:

@@ -350,6 +350,7 @@ class Kubelet:
         status = {"conditions": [ready], "nodeInfo": {"bootID": boot_id}}
         cache: Any = SimpleNamespace(
             get=lambda _kind, name: {"metadata": {"name": name}, "status": status},
+            list=lambda _kind: [],
             seen_for_s=lambda _kind: self.seen_for_s,
         )
         self.seen_for_s = 1000.0

@@ -1157,7 +1157,7 @@ def test_a_forecast_tells_what_loses_its_standby_to_an_order() -> None:
     emptied = world.leader.observe().with_overrides(world.cluster_state.overrides.node_attribute("n1", "standby", "on"))
     seen = foresee(emptied)
     lines = what_happens(seen, {"g": 2000, "app": 2000}, {}).splitlines()
-    assert [line.split()[0] for line in lines if "no standby can wait" in line] == ["app"]
+    assert [line.split()[0] for line in lines if "start of its dependencies" in line] == ["app"]
 
 
 def test_it_waits_no_longer_for_being_decided_anew_and_no_pod_is_parked_after_that() -> None:

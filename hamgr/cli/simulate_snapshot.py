@@ -1,0 +1,42 @@
+"""The snapshots that ``hamgr simulate`` plans from: the running cluster, or a file out of ``hamgr report``."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from hamgr.api.exits import Exit
+from hamgr.cli.cluster_file import read_cluster_file
+from hamgr.cli.connection import open_store, resolve
+from hamgr.cli.exits import CommandError
+from hamgr.cli.live import read_live
+from hamgr.clusterfile.load import ClusterFile
+from hamgr.planner import codec
+from hamgr.planner.snapshot import Snapshot
+
+
+def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFile]:
+    """Return the running cluster's snapshot and cluster file. Raises CommandError, StoreError.
+
+    `config` is hamgrd's settings file, if not in the usual place. `with_file` replaces the cluster file in force.
+    """
+    store = open_store(resolve(Path(config) if config else None))
+    try:
+        live = read_live(store)
+    finally:
+        store.close()
+    if not with_file:
+        return live.snapshot, live.cluster_file
+    file = read_cluster_file(Path(with_file))[0]
+    return live.snapshot.with_configuration(file.to_live_cib()), file
+
+
+def read_snapshot_file(path: str) -> Snapshot:
+    """Raises CommandError."""
+    try:
+        return codec.decode(json.loads(Path(path).read_bytes()), Snapshot)
+    except OSError as error:
+        raise CommandError(f"cannot read {path}: {error.strerror}", Exit.NO_INPUT) from None
+    except (ValueError, RecursionError) as error:
+        text = f"cannot replay {path}: {error}. Use a file from the folder snapshots/ of `hamgr report`"
+        raise CommandError(text, Exit.CONFIG) from None
