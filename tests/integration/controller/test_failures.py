@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from fixtures.leader_world import POWER_FENCING
 from fixtures.waiting import wait_until
 
 from hamgr.executor.ocf import Ocf
@@ -59,13 +60,16 @@ def test_a_start_that_fails_is_not_tried_there_again(site):
 
 
 def test_a_stop_that_fails_has_the_node_fenced_first(site):
-    site.whole()
-    site.session.decide("n1", "wait")
-    site.agent.failing[("stop", "n1")] = Ocf.ERR_GENERIC
+    site.whole(
+        "cluster: t\nnodes: [n1, n2, n3]\nresources: [{id: db, agent: dummy}]\n"
+        "constraints: [{location: {resource: db, node: n3, score: 50}}]\n" + POWER_FENCING
+    )
+    site.session.decide("n3", "wait")
+    site.agent.failing[("stop", "n3")] = Ocf.ERR_GENERIC
     site.ask("move", {"resource": "db", "node": "n2"})
-    wait_until(lambda: site.session.nodes() == ["n1"])
-    assert site.agent.where("db") == {"n1"}
-    site.session.decide("n1", "succeed")
+    wait_until(lambda: site.session.nodes() == ["n3"])
+    assert site.agent.where("db") == {"n3"}
+    site.session.decide("n3", "succeed")
     wait_until(lambda: site.runs_on("n2"))
 
 

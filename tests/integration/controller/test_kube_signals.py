@@ -83,7 +83,8 @@ def test_the_events_of_a_failover_of_many_are_all_created(world: World, cache: C
     for number in range(120):
         told.tell(Note("StartFailed", f"start of db{number} on n1 failed"), NODE, node)
     told.begin()
-    wait_until(lambda: len(events(world)) == 120, 60)
+    expected = {f"start of db{number} on n1 failed" for number in range(120)}
+    wait_until(lambda: expected <= {one["message"] for one in events(world)}, 60)
     told.close()
 
 
