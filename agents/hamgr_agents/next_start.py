@@ -1,5 +1,4 @@
-"""Whether a pod that runs could be started again: a kubelet needs its Secrets and ConfigMaps only at a start, so that
-nothing tells of one that was deleted before the next failover."""
+"""Whether a running pod could start again. A deleted Secret or a new admission rule shows only at a start."""
 
 from __future__ import annotations
 
@@ -13,6 +12,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.objects import Kind, Obj, namespace_of, uid_of
+from hamgr_agents.admission import find_refusal
 from hamgr_agents.observation import access, ask_for
 from hamgr_agents.pod_template import TemplateError, references
 
@@ -53,6 +53,13 @@ class NextStart:
         self._lock = threading.Lock()
         self._looked: dict[tuple[str, str], _Looked] = {}
 
+    def recheck(self, instance: str) -> None:
+        """Have the next monitor check again, because a pod of the instance was refused."""
+        with self._lock:
+            self._looked |= {
+                key: replace(known, due_at=0.0) for key, known in self._looked.items() if key[0] == instance
+            }
+
     def attributes(self, ctx: ActionContext, pod: Obj, wanted: Callable[[ActionContext], Obj]) -> dict[str, str | None]:
         """For a recurring monitor of a pod that is ready; the first one asks nobody, as a failover may be under way.
 
@@ -67,7 +74,8 @@ class NextStart:
         if now >= known.due_at:
             missing, brief = known.missing, replace(ctx, kube=access(ctx).kube.within(min(_LOOK_S, ctx.left_s() / 4)))
             with suppress(KubeError, TemplateError):
-                missing = missing_reference(wanted(brief), partial(ask_for, brief))
+                coming = wanted(brief)
+                missing = missing_reference(coming, partial(ask_for, brief)) or find_refusal(brief, coming)
             known = _Looked(uid, now + (_AGAIN_S if missing else _EVERY_S), missing)
             with self._lock:
                 self._looked[key] = known

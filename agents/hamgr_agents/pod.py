@@ -100,8 +100,8 @@ class PodAgent(PodStart, PodMonitor, PodStop, PodParking):
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """``park`` and ``unpark``, by which the controller keeps a standby pod where it would need one; ``serves``, for
-        `hamgr drill`."""
-        return {"park": self.park, "unpark": self.unpark, "serves": self.serves}
+        `hamgr drill`; ``check-start``, before a voluntary stop."""
+        return {"park": self.park, "unpark": self.unpark, "serves": self.serves, "check-start": self.check_start}
 
     def reload_agent(self, ctx: ActionContext) -> ActionResult:
         """Reloadable parameters are read in each action anyway; none of them is in the pod."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, fields, replace
 from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from hamgr.api.exits import Exit
-from hamgr.api.wire import from_value
+from hamgr.api.wire import ADDED, from_value
 
 VERSION = 1
 """Rises when a request's meaning changes, or when leaving a new field out would do something else than was asked."""
@@ -550,11 +550,29 @@ class TargetRole(Request[Overridden]):
 
 @dataclass(frozen=True, slots=True)
 class Restart(Request[Done]):
-    """Stops a resource, and lets it run again once it is stopped."""
+    """Stops a resource, and lets it run again once it is stopped. anyway: though it could not start again."""
 
     kind = "restart"
     answer = Done
     resource: str
+    anyway: bool = field(default=False, metadata=ADDED)
+
+
+@dataclass(frozen=True, slots=True)
+class StartObstacles:
+    """obstacles: a sentence for each instance that could not start."""
+
+    obstacles: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckDrain(Request[StartObstacles]):
+    """Checks the starts that would follow if a node went into standby."""
+
+    kind = "check-drain"
+    only_asks = True
+    answer = StartObstacles
+    node: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,13 +13,14 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.cli.checks import check_disks, notes, removed_in_use, require_name
-from hamgr.cli.cluster_file import read_valid
+from hamgr.cli.cluster_file import problems_in, read_valid
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.revisions import require_ours, stale, write
 from hamgr.cli.waiting import until_rest
+from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.planner.preview import Foresight
 from hamgr.store.revisions import Revision, current
@@ -99,6 +100,8 @@ def check_file(change: Change) -> ClusterFile:
     """The file, once all is looked at that can be without the cluster. Raises CommandError."""
     cluster_file = read_valid(change.text, change.name)
     check_disks(cluster_file, Path(change.name))
+    if unrunnable := find_unrunnable(cluster_file):
+        raise CommandError(problems_in(Path(change.name), unrunnable), Exit.CONFIG)
     return cluster_file
 
 

@@ -6,10 +6,9 @@ from pathlib import Path
 
 from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
-from hamgr.cib.model import Primitive
 from hamgr.cli.cluster_file import bundle_notes, problems_in
 from hamgr.cli.exits import CommandError
-from hamgr.clusterfile.agents import why_not_run
+from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.store.store import Store
 
@@ -29,22 +28,12 @@ def notes(cluster_file: ClusterFile) -> list[str]:
 
     return [
         *bundle_notes(cluster_file),
-        *_foreign_agents(cluster_file),
+        *find_unrunnable(cluster_file),
         *loose_disks(cluster_file.to_live_cib(), cluster_file.agents),
         *readers_beside_writers(cluster_file.to_live_cib(), cluster_file.agents),
         *cluster_file.unused_options,
         *open_secrets(cluster_file.fencing),
     ]
-
-
-def _foreign_agents(cluster_file: ClusterFile) -> list[str]:
-    """What a running cluster cannot start: the file may have it, as `hamgr import` leaves it."""
-    from hamgr.cluster.tree import tree
-
-    parts = [part for top in cluster_file.to_live_cib().resources for part in tree(top)]
-    found = [part for part in parts if isinstance(part, Primitive) and part.agent.standard != "stonith"]
-    told = {part.id: why_not_run(cluster_file.agents, part.agent) for part in found}
-    return [f"resource {name}: {trouble}" for name, trouble in told.items() if trouble]
 
 
 def require_name(cluster_file: ClusterFile, store: Store) -> None:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.requests import Standby
+from hamgr.api.requests import CheckDrain, Standby
 from hamgr.api.status import StatusDoc
 from hamgr.cib.model import Primitive
 from hamgr.cli.completion import NODE
@@ -22,6 +22,7 @@ from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.waiting import USUAL_S, until_rest
 from hamgr.cluster.tree import whole_of
 from hamgr.planner.preview import Foresight
+from hamgr.store.requests import RequestRefused
 from hamgr.store.store import Store
 
 
@@ -36,6 +37,7 @@ class Advice:
     stranded: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     foreign: tuple[str, ...] = ()
     staying: tuple[str, ...] = ()
+    obstacles: tuple[str, ...] = ()  # why instances could not start on their new nodes
 
     def text(self) -> str:
         """For people."""
@@ -45,13 +47,13 @@ class Advice:
             lines.append(f"{', '.join(self.staying)} would stay there, left alone: `hamgr why {self.staying[0]}`")
         for name, why in self.stranded.items():
             lines.append(f"{name} has no other place: " + "; ".join(f"{node}: {text}" for node, text in why.items()))
-        return "\n".join((*lines, *self.foreign))
+        return "\n".join((*lines, *self.foreign, *self.obstacles))
 
     def document(self) -> dict[str, object]:
         """For programs."""
         stranded = {name: dict(why) for name, why in self.stranded.items()}
         found = {"no-other-place": stranded, "foreign-pods": list(self.foreign), "staying": list(self.staying)}
-        return {"node": self.node, **plain(self.seen), **found}
+        return {"node": self.node, **plain(self.seen), **found, "cannot-start": list(self.obstacles)}
 
 
 def advice(store: Store, node: str) -> Advice:
@@ -79,6 +81,14 @@ def _on(node: str, live: Live) -> list[str]:
     return [name for name, nodes in live.places().items() if node in nodes and name not in devices]
 
 
+def _check_starts(store: Store, node: str) -> tuple[str, ...]:
+    try:
+        return ask_through(store, CheckDrain(node)).obstacles if store.get("leader") else ()
+    except RequestRefused as error:  # by an older leader
+        click.echo(f"note: the starts were not checked: {error}", err=True)
+        return ()
+
+
 def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
     entry = store.get("status")
     try:
@@ -95,21 +105,21 @@ def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
 def advise(ctx: click.Context, /, node: str, output: str) -> int:
     """Say what emptying NODE would do, for a drain, a reboot or an upgrade. Changes nothing.
 
-    Exit code 1: something would run nowhere, or stay there, or somebody else's pod uses a disk there.
+    Exit code 1: something would run nowhere, could not start, or would stay; or another pod uses a disk there.
     """
     store = open_store(target(ctx))
     try:
-        found = advice(store, node)
+        found = replace(advice(store, node), obstacles=_check_starts(store, node))
     finally:
         store.close()
     if output != TEXT:
         click.echo(as_document(found.document(), output))
-    elif found.staying:
+    elif found.staying or found.obstacles:
         click.echo(found.text())
     else:
         when = " when that pod has ended" if found.foreign else " all the same" if found.stranded else ""
         click.echo(f"{found.text()}\nDo it{when}: hamgr drain {node}")
-    return Exit.ERROR if found.stranded or found.foreign or found.staying else Exit.OK
+    return Exit.ERROR if found.stranded or found.foreign or found.staying or found.obstacles else Exit.OK
 
 
 @click.command()

@@ -48,15 +48,16 @@ def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait
 
 @click.command()
 @click.argument("resource", shell_complete=RESOURCE)
+@click.option("--anyway", is_flag=True, help="Stop it even if it could not start again.")
 @order_options
 @click.pass_context
-def restart(ctx: click.Context, /, resource: str, output: str, wait_s: float | None) -> int:
+def restart(ctx: click.Context, /, resource: str, anyway: bool, output: str, wait_s: float | None) -> int:
     """Stop a resource and start it again; what depends on it is restarted with it.
 
     The instances of a replicated set are restarted one after the other, the promoted one last.
     """
     said = f"{resource} is being restarted: `hamgr status`"
-    return carry_out(ctx, Restart(resource), lambda _: said, output, wait_s)
+    return carry_out(ctx, Restart(resource, anyway), lambda _: said, output, wait_s)
 
 
 @click.group(invoke_without_command=True)

@@ -120,6 +120,7 @@ class Leader:
             self._standby_preference,
             self.waiting,
         )
+        self.start_checks = self._scheduling.start_checks
         self._awaited = AwaitedResults()
         self._device_reports = DeviceReports(fences, parts.recorder, parts.now)
         fence_results = FenceResults(parts, fences)
@@ -261,6 +262,7 @@ class Leader:
         self._publish_peers()
         self._device_reports.advance()
         self.waiting.ask()
+        self.start_checks.advance()
         self._start_rules.look_at_nodes()
         effects, self._postponed = self._postponed, []
         if self._transitions.run is not None:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 
 from hamgr.cluster.claims import refused_disks
 from hamgr.cluster.fence_levels import usable_devices
+from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.fencer.level_table import cluster_file_levels
@@ -41,7 +42,7 @@ def checked(text: str, cluster: str, agents: Mapping[str, AgentSpec]) -> Cluster
         raise Refused("; ".join(map(str, error.problems))) from None
     if file.cluster != cluster:
         raise Refused(f"it is for cluster '{file.cluster}', this is cluster '{cluster}'")
-    if wrong := [*usable_devices(file.fencing)[1], *refused_disks(file.to_cib(), file.agents)]:
+    if wrong := [*usable_devices(file.fencing)[1], *refused_disks(file.to_cib(), file.agents), *find_unrunnable(file)]:
         raise Refused("; ".join(wrong))
     return file
 

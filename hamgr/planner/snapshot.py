@@ -50,6 +50,11 @@ class Activity:
     started_pods: Mapping[str, str] = field(default_factory=dict)  # the same, where it has the disk and is not probed
     spare_nodes: frozenset[str] = frozenset()  # alive, and not in the cluster file
 
+    # Checks before voluntary stops
+    checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
+    start_checks: Mapping[str, str] = field(default_factory=dict)  # by `identify_start`: the obstacle; empty: none
+    forced: frozenset[str] = frozenset()  # instances that an operator has told to stop without a check
+
     # Fencing
     node_fences: frozenset[str] = frozenset()  # nodes that are being fenced
     pod_fences: frozenset[str] = frozenset()  # nodes where a pod is being fenced

@@ -23,6 +23,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import PodState, bind, delete_gracefully, is_ours, is_parked, is_unbound, judge_pod
 from hamgr.kube.volumes import claims_of
 from hamgr_agents.monitoring import Answer, Patience
+from hamgr_agents.next_start import NextStart
 from hamgr_agents.observation import Due, access, ask_for, look_up, no_kubelet
 from hamgr_agents.pod_template import (
     ANNOTATION_TEMPLATE,
@@ -48,6 +49,7 @@ class PodBase(Agent):
     def __init__(self) -> None:
         super().__init__()
         self._patience = Patience()
+        self._next_start = NextStart()
 
     def _is_leftover(self, ctx: ActionContext, pod: Obj) -> bool:
         """Whether somebody made the pod and never bound it: it says nothing, and must not keep its name from us."""

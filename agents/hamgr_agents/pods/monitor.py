@@ -13,7 +13,6 @@ from hamgr.kube.objects import ANNOTATION_PARKED, POD, Obj, annotations_of, is_t
 from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod, unready_run
 from hamgr_agents.departure import why_it_may_write
 from hamgr_agents.monitoring import Answer
-from hamgr_agents.next_start import NextStart
 from hamgr_agents.observation import look_up
 from hamgr_agents.pod_template import TemplateError
 from hamgr_agents.pods.base import UNCONFIRMED, PodBase, is_outdated_parked_pod
@@ -23,10 +22,6 @@ _CONNECT_S = 1.0
 
 class PodMonitor(PodBase):
     """The actions `monitor` and `serves`."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._next_start = NextStart()
 
     def monitor(self, ctx: ActionContext) -> ActionResult:
         """OK: ready, or in trouble for less than ``restart_grace``. NOT_RUNNING: absent or ending. More: `Patience`.

@@ -6,7 +6,7 @@ import contextlib
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.kube.errors import AlreadyExists, Conflict
+from hamgr.kube.errors import AlreadyExists, Conflict, KubeError
 from hamgr.kube.objects import ANNOTATION_PARKED, Obj, annotations_of, is_terminating, name_of, pod_name
 from hamgr.kube.parked import GRACE_S, why_refused
 from hamgr.kube.pods import delete_gracefully, find, has_ended, is_ours, is_parked, is_rejected, is_unbound, judge_pod
@@ -46,6 +46,9 @@ class PodParking(PodBase):
             self._place(ctx, parked(wanted), leftover)
         except (AlreadyExists, Conflict):
             pass  # tried again later
+        except KubeError:
+            self._next_start.recheck(ctx.name)
+            raise
         return ActionResult(Ocf.OK)
 
     def unpark(self, ctx: ActionContext) -> ActionResult:

@@ -45,6 +45,7 @@ from hamgr.kube.pods import (
     unready_run,
 )
 from hamgr.kube.volumes import UnusableVolume, attachments_among, claims_of, is_for_one_writer
+from hamgr_agents.admission import find_refusal
 from hamgr_agents.departure import why_not_departed
 from hamgr_agents.monitoring import sick_disk
 from hamgr_agents.next_start import missing_reference
@@ -118,7 +119,7 @@ _CLAIM_LOCKS = ClaimLocks()  # of all agents that make pods
 
 
 class PodStart(PodBase):
-    """The actions `start` and `may-start`."""
+    """The actions `start`, `may-start` and `check-start`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -167,6 +168,16 @@ class PodStart(PodBase):
                 return waiting(f"pod {name_of(wanted)} cannot be created: {error.message}")
         except KubeError:
             pass  # for the start to say
+        return ActionResult(Ocf.OK)
+
+    def check_start(self, ctx: ActionContext) -> ActionResult:
+        """OK if the pod could be created on this node after the running instance has stopped. Changes nothing."""
+        wanted = self._wanted_or_why_not(ctx)
+        if isinstance(wanted, ActionResult):
+            return ActionResult(Ocf.ERR_GENERIC, wanted.reason)
+        if obstacle := self._missing(ctx, wanted) or find_refusal(ctx, wanted):
+            self._next_start.recheck(ctx.name)
+            return ActionResult(Ocf.ERR_GENERIC, obstacle)
         return ActionResult(Ocf.OK)
 
     def _wanted_or_why_not(self, ctx: ActionContext) -> Obj | ActionResult:

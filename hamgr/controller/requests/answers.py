@@ -12,6 +12,7 @@ import structlog
 from hamgr.api.exits import Exit
 from hamgr.controller.requests.handlers import FOLLOWED, Following, Inquiry, RequestHandlers, exit_code_of
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.controller.requests.replacements import ChecksPending
 from hamgr.kube.errors import KubeError
 from hamgr.store.errors import StoreError, StoreUnavailable
 from hamgr.store.requests import Request, RequestQueue
@@ -36,6 +37,7 @@ class RequestAnswers:
         """submit: has a function called beside the control loop. record: as `ClusterState.flush`."""
         self._record = record
         self._waiting: Iterator[Request] | None = None
+        self._checking: list[Request] = []  # taken from the queue, and waiting for `check-start`
         self._queue = queue
         self._handlers = handlers
         self._submit = submit
@@ -44,7 +46,7 @@ class RequestAnswers:
     @property
     def idle(self) -> bool:
         """Whether no request is known to wait."""
-        return self._waiting is None
+        return self._waiting is None and not self._checking
 
     def note(self, snapshot: Snapshot | None = None) -> None:
         """There are requests, for `advance` to answer. snapshot: as in `RequestQueue.take`."""
@@ -55,7 +57,9 @@ class RequestAnswers:
 
         Each may cost a question to the scheduler, and the lease and lost nodes have to be seen to in between.
         """
-        began = time.monotonic()
+        began, again, self._checking = time.monotonic(), self._checking, []
+        for earlier in again:
+            self._carry_out(earlier)
         while self._waiting is not None and time.monotonic() - began < _SLICE_S:
             if (request := next(self._waiting, None)) is None:
                 self._waiting = None
@@ -67,6 +71,9 @@ class RequestAnswers:
         try:
             self._check_room(request)
             answer = self._handlers.carry_out(request)
+        except ChecksPending:
+            self._checking.append(request)
+            return
         except Refusal as refusal:
             self._queue.refuse(request.id, str(refusal), refusal.code)
             return

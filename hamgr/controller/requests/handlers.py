@@ -32,6 +32,7 @@ from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
 from hamgr.controller.requests.orders import Orders, doing
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.controller.requests.replacements import Replacements
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.level_table import LEVELS, cluster_file_levels
 from hamgr.fencer.plan import Plan
@@ -76,6 +77,7 @@ Reply = (
     | api.Removed
     | api.Rest
     | api.Snapshots
+    | api.StartObstacles
     | api.Struck
     | api.Switched
     | api.Topology
@@ -139,6 +141,8 @@ class RequestHandlers:
         self._kube = kube
         self._cache = cache
         self._doomed = leader.disks.doomed
+        self._start_checks = leader.start_checks
+        self._replacements = Replacements(leader, parts.clock)
         self._orders = Orders(
             parts.cluster_state,
             parts.cluster.cib,
@@ -176,6 +180,7 @@ class RequestHandlers:
             api.Trace: self._trace,
             api.Unfence: self._unfence,
             api.AskRest: self._ask_rest,
+            api.CheckDrain: self._check_drain,
             api.ListSnapshots: lambda _order, _by: Inquiry(partial(pack_snapshots, leader.recent_snapshots)),
             api.RemoveOverrides: self._orders.remove,
             api.Restart: self._restart,
@@ -189,7 +194,7 @@ class RequestHandlers:
         self._prepare(only_asks=kind is None or kind.only_asks)
 
     def carry_out(self, request: Request) -> dict[str, Any] | Inquiry:
-        """Do what was asked and give the answer's body. Raises Refusal."""
+        """Do what was asked and give the answer's body. Raises Refusal, ChecksPending."""
         try:
             order = api.read_request(request.kind, request.version, request.body)
         except api.NotUnderstood as error:
@@ -197,7 +202,9 @@ class RequestHandlers:
         if self._cluster.configuration is None and not isinstance(order, api.CheckDisks):
             raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
+        forced = self._replacements.require_startable(order)
         answer = self._handlers[type(order)](order, request.by)
+        self._start_checks.force(forced)
         if not order.only_asks:
             self._waiting.note_order(order)
             text = f"{request.by} ordered: {order.told()}"
@@ -418,6 +425,9 @@ class RequestHandlers:
         self._override(order, by, wanted)
         return api.Done()
 
+    def _check_drain(self, order: api.CheckDrain, by: str) -> api.StartObstacles:
+        return api.StartObstacles(self._replacements.find_obstacles(api.Standby(self._node(order.node), on=True)))
+
     def _sets_of(self, node: str) -> tuple[NvSet, ...]:
         """A node's attributes in the cluster file; without a node the cluster's options there."""
         assert self._cluster.configuration is not None
@@ -478,7 +488,8 @@ class RequestHandlers:
         seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
         new += self._refusals.news(self._waiting.ordered_at)
-        waiting = seeded | self._refusals.promotions | waiting
+        new += tuple(self._start_checks.obstacles) if last is None else ()  # by a cluster file: requests are refused
+        waiting = seeded | self._refusals.promotions | self._start_checks.obstacles | waiting
         return api.Rest(doing(self._transitions, fenced), waiting, new, tuple(failed), self._status_lags())
 
     # --- what agents do ----------------------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
 from hamgr.cluster.membership import MembershipState
+from hamgr.controller.execution.start_checks import StartChecks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
@@ -65,11 +66,13 @@ class Scheduling:
         self._standby_preference = standby_preference
         self._waiting = waiting
         self._running = RunningActions(parts)
+        self.start_checks = StartChecks(parts)
         self.recent: deque[tuple[int, Snapshot]] = deque(maxlen=_SNAPSHOTS_KEPT)  # with their transitions' numbers
         self._began = parts.clock()
         self._is_first = not parts.cluster_state.transitions  # nobody has led this cluster to anything yet
         self._asked_at = float("-inf")
         self._recheck_s = 0.0  # what the options said when the scheduler was asked last
+        self._changes_seen = 0  # `Transitions.changes` at the last plan
         self._probing = 0  # the last transition of which something was put off until its probes have answered
         self._decided: tuple[SummaryLine, ...] = ()  # in the last transition
 
@@ -78,7 +81,7 @@ class Scheduling:
         if self._waits_for_first_members():
             self._planner.forget()
             return False
-        if self._planner.pending:
+        if self._planner.pending or (self._transitions.is_checking and self._transitions.changes == self._changes_seen):
             return False
         waited_s = self._parts.clock() - self._asked_at
         if self._refusals.take_due():
@@ -118,7 +121,7 @@ class Scheduling:
             resting=self._refusals.resting,
             kept_role=self._refusals.kept_their_role,
         )
-        return self._cluster.take_snapshot(activity)
+        return self._cluster.take_snapshot(self.start_checks.add_to(activity))
 
     def decide(self) -> bool:
         """Plan, and set `Transitions.run` if anything can begin. Return False if there is no plan yet."""
@@ -133,6 +136,9 @@ class Scheduling:
         try:
             snapshot = self.observe()
             plan = self._planner.poll(snapshot)
+            while plan is not None and self.start_checks.note_plan(plan):
+                snapshot = self.observe()
+                plan = self._planner.poll(snapshot)
         except Exception:  # the next leader would fare no better: go on watching, ask again when something is new
             log.exception("scheduler_failed")
             text = "the scheduler has failed: nothing new is begun; the log says why"
@@ -142,11 +148,13 @@ class Scheduling:
         if plan is None:
             self._transitions.stay_wanted()
             return False
-        why = self._settle(plan)
+        why, self._changes_seen = self._settle(plan), self._transitions.changes
         self._persist(plan)
         if _is_something(plan.runnable):
             self._transitions.run = run = self._begin(plan, why)
             self.recent.append((run.number, snapshot))
+        elif self._transitions.is_checking:
+            self._transitions.ask_again(why)  # the transition after the checks names its real cause
         else:
             log.debug("all_has_to_wait" if _is_something(plan.transition) else "nothing_to_do", why=why)
         return True

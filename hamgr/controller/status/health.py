@@ -143,7 +143,7 @@ _WARNED_OF = {
     UNSAFE: ("writes-unsafe", "may lose acknowledged writes"),
     MISCONFIGURED: ("misconfigured", "is misconfigured"),
     UNPROBED: ("disk-unprobed", "would not fail over if its disk hung"),
-    UNSTARTABLE: ("unstartable", "could not be started again, here or elsewhere"),
+    UNSTARTABLE: ("unstartable", "cannot fail over or restart"),
 }
 
 

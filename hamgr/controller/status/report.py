@@ -100,6 +100,7 @@ class Reporter:
         self._now = parts.now
         self._node_monitor = leader.node_monitor
         self._auditor = leader.auditor
+        self._start_checks = leader.start_checks
         self._refusals = leader.refusals
         self._held_fences = leader.held_fences
         self._leaving_nodes = leader.leaving_nodes
@@ -430,6 +431,9 @@ class Reporter:
             yield Finding("kept-off", f"{why}: {some_of(resources)} will not be started there while another node can")
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
+        for resource, why in self._start_checks.obstacles.items():
+            text = f"{why}. It keeps serving, and is moved or restarted once that is fixed"
+            yield Finding("start-impossible", text, resource=resource)
         for wait in self._transitions.violations:
             text = f"{wait}. hamgr blocked an unsafe action in its own plan: attach `hamgr report` to a bug report"
             yield Finding("plan-violation", text, resource=wait.resource, node=wait.node)

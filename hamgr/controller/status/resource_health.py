@@ -29,6 +29,7 @@ from hamgr.controller.status.causes import (
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import RECOVERY_S, Lasting
 from hamgr.controller.status.leaves import SERVICE, down_in, has_promoted, is_down, primitives, runs_at_all
+from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.objects import pod_name
 
 PARKING_S = 25.0
@@ -175,6 +176,10 @@ def _is_stranded(leaf: ResourceStatus, insight: Insight) -> bool:
     return stranded is not None and leaf.managed and not is_down(leaf) and leaf.nodes == (stranded.node,)
 
 
+def _can_fail_over(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> bool:
+    return not (_is_stranded(leaf, insight) or any(f"{UNSTARTABLE}{leaf.id}" in node.attributes for node in doc.nodes))
+
+
 def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> Iterator[Finding]:
     """One finding for all of a resource that could not fail over: the first that could not by itself says why."""
     leaves = [leaf for leaf in primitives(top) if _is_stranded(leaf, insight)]
@@ -209,7 +214,7 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
     if len(leaf.nodes) > 1 and leaf.pending != "Migrating" and leaf.id not in insight.under_way:
         text = f"{leaf.id} is active on more than one node ({where}): `hamgr events` says what is done about it"
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
-    if leaf.id in insight.unwarmed and not _is_stranded(leaf, insight):
+    if leaf.id in insight.unwarmed and _can_fail_over(leaf, doc, insight):
         node = insight.unwarmed[leaf.id]
         why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may tell why"
         text = f"{leaf.id} has no warm pod on {node}, so a failover takes longer, by up to 10 s as a rule: {why}"
@@ -221,7 +226,7 @@ def warming(doc: StatusDoc, insight: Insight) -> Iterator[Finding]:
     out one node after another is to know."""
     warned = {finding.resource for finding in doc.findings if finding.code == _NOT_WARM}
     cold = (leaf for leaf in doc.leaves() if leaf.id in insight.unwarmed and not (leaf.warm or leaf.id in warned))
-    if names := [leaf.id for leaf in cold if not (is_down(leaf) or _is_stranded(leaf, insight))]:
+    if names := [leaf.id for leaf in cold if not is_down(leaf) and _can_fail_over(leaf, doc, insight)]:
         what = names[0] if len(names) == 1 else f"{len(names)} resources"
         yield Finding(STANDBY_WARMING, f"no standby of {what} is warm yet, so a failover would take up to 10 s longer")
 

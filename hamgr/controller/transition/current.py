@@ -16,6 +16,7 @@ class Transitions:
         self.run: TransitionRun | None = None  # None: no transition is under way
         self.left: tuple[TransitionRun, ...] = ()  # earlier ones, of which operations have not ended
         self.plan: Plan | None = None  # the newest
+        self.is_checking = False  # that plan waits for the result of a `check-start`
         self.changes = 0  # how often something happened that the scheduler had to see
         self._reasons: list[str] = ["a new leader"]
 
@@ -37,7 +38,7 @@ class Transitions:
     @property
     def idle(self) -> bool:
         """Nothing under way and nothing to ask the scheduler about."""
-        return self.run is None and not self.left and not self._reasons
+        return self.run is None and not self.left and not self._reasons and not self.is_checking
 
     @property
     def all(self) -> tuple[TransitionRun, ...]:

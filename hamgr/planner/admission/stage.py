@@ -10,6 +10,7 @@ from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monit
 from hamgr.planner.admission.cancellation import find_cancelled_starts
 from hamgr.planner.admission.probes import defer_until_probed
 from hamgr.planner.admission.promotions import promote_first
+from hamgr.planner.admission.replacements import defer_starts, find_starts_to_check, identify_start
 from hamgr.planner.admission.running import defer_conflicts, find_busy, find_tied_to_unprobed
 from hamgr.planner.admission.switchover import order_monitors_after_clients
 from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
@@ -75,6 +76,16 @@ def wait_for_running_actions(draft: Draft) -> None:
     narrow(plan, defer_conflicts(plan.runnable, busy), "action-running", f"still running: {some_of(causes)}")
 
 
+def wait_for_start_checks(draft: Draft) -> None:
+    plan, results = draft.plan, draft.activity.start_checks
+    plan.checks = tuple(find_starts_to_check(draft))
+    for start in plan.checks:
+        if obstacle := results.get(identify_start(start)):
+            narrow(plan, defer_starts(plan.runnable, [start]), "start-impossible", obstacle)
+    if unchecked := [start for start in plan.checks if identify_start(start) not in results]:
+        narrow(plan, defer_starts(plan.runnable, unchecked), "start-unchecked", "the start is checked first")
+
+
 def keep_serving(draft: Draft) -> None:
     """A voluntary stop waits whenever the start that is to follow it must wait."""
     plan = draft.plan
@@ -93,6 +104,7 @@ RULES: tuple[Callable[[Draft], None], ...] = (
     wait_for_probes,
     wait_for_promotions,
     wait_for_running_actions,
+    wait_for_start_checks,
     keep_serving,
     redirect_clients_first,
 )

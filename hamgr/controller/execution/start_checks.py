@@ -1,0 +1,136 @@
+"""Runs the action `check-start` for the starts that voluntary stops wait for, and remembers the results."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from concurrent.futures import Future
+from dataclasses import dataclass, replace
+from math import inf
+
+from hamgr.cib.instances import base_of
+from hamgr.controller.parts import Parts
+from hamgr.executor.agent import GLOBALLY_UNIQUE
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.operations import Op, OpResult
+from hamgr.planner.admission.replacements import identify_start
+from hamgr.planner.result import Plan
+from hamgr.planner.snapshot import Activity
+from hamgr.scheduler.transition import GraphAction
+
+CHECK_START = "check-start"
+_TIMEOUT_MS = 5_000
+_VALID_S = 5.0  # after that, a start that passed is forgotten and one that failed is checked again
+_AT_ONCE = 16
+
+
+@dataclass(slots=True)
+class _Check:
+    start: GraphAction
+    obstacle: str | None = None  # of the last result; empty: the start would work
+    is_due: bool = True
+    running: Future[OpResult] | None = None
+    began: float = -inf
+    ended: float = -inf
+
+
+class StartChecks:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts) -> None:
+        self._parts = parts
+        self._checks: dict[str, _Check] = {}
+        self._planned: set[str] = set()  # those that the newest plan needs
+        self._forced: frozenset[str] = frozenset()
+
+    def add_to(self, activity: Activity) -> Activity:
+        parts = self._parts
+        return replace(
+            activity,
+            checked_agents=frozenset(
+                n for n in parts.cluster.agents if CHECK_START in parts.agents.get(n).other_actions()
+            ),
+            start_checks={key: check.obstacle for key, check in self._checks.items() if check.obstacle is not None},
+            forced=self._forced,
+        )
+
+    @property
+    def obstacles(self) -> dict[str, str]:
+        """For each instance that keeps serving because its planned start would fail, a sentence."""
+        return _describe(self._checks[key] for key in sorted(self._planned))
+
+    def force(self, starts: Iterable[GraphAction]) -> None:
+        """Skip the check for these instances until they are stopped, or no longer planned to be."""
+        self._forced |= {start.resource for start in starts}
+
+    def note_plan(self, plan: Plan) -> bool:
+        """Begin the checks that a plan lacks. Return whether they have all ended already."""
+        self._forced &= {action.resource for action in plan.transition.actions if action.task == "stop"}
+        self._planned = set(map(identify_start, plan.checks))
+        missing = [check for check in map(self._find, plan.checks) if check.obstacle is None]
+        self._poll()
+        return bool(missing) and not self._parts.transitions.is_checking
+
+    def check(self, starts: Iterable[GraphAction], since: float) -> dict[str, str] | None:
+        """Return the obstacles by instance, from checks begun at `since` or later. None: ask again later."""
+        checks = list(map(self._find, starts))
+        for check in checks:
+            check.is_due |= check.began < since
+        self._poll_and_replan()
+        return None if any(check.is_due or check.running for check in checks) else _describe(checks)
+
+    def advance(self) -> None:
+        """Collect results, repeat the failed checks that still matter, and forget old results."""
+        transitions, now = self._parts.transitions, self._parts.clock()
+        is_quiet = not any(check.is_due or check.running for check in self._checks.values())
+        is_old = is_quiet and all(now - check.ended >= _VALID_S for check in self._checks.values())
+        if is_old and not (self._parts.planner.awaited or transitions.run):
+            self._checks = {key: c for key, c in self._checks.items() if c.obstacle and key in self._planned}
+            self._planned &= self._checks.keys()
+            for check in self._checks.values():
+                check.is_due = True
+        self._poll_and_replan()
+
+    def _poll_and_replan(self) -> None:
+        was_checking, before = self._parts.transitions.is_checking, self.obstacles.keys()
+        self._poll()
+        if not self._parts.transitions.is_checking and (was_checking or before != self.obstacles.keys()):
+            self._parts.transitions.reschedule("planned starts were checked")
+
+    def _find(self, start: GraphAction) -> _Check:
+        return self._checks.setdefault(identify_start(start), _Check(start))
+
+    def _poll(self) -> None:
+        now, room = self._parts.clock(), _AT_ONCE - sum(bool(check.running) for check in self._checks.values())
+        for check in self._checks.values():
+            if check.is_due and not check.running and room > 0:
+                check.running, check.began, check.is_due = (
+                    self._parts.executor.look(self._to_op(check.start)),
+                    now,
+                    False,
+                )
+                room -= 1
+            if check.running and (check.running.done() or now - check.began > 2 * _TIMEOUT_MS / 1000):
+                check.obstacle, check.running, check.ended = _read_obstacle(check.running), None, now
+                room += 1
+        self._parts.transitions.is_checking = any(self._checks[key].obstacle is None for key in self._planned)
+
+    def _to_op(self, start: GraphAction) -> Op:
+        assert start.agent is not None
+        resource = base_of(start.resource)
+        unique = self._parts.cluster.configured.unique.get(resource)
+        meta = {**start.meta, **({} if unique is None else {GLOBALLY_UNIQUE: str(unique).lower()})}
+        return Op(
+            resource, start.agent.type, CHECK_START, start.node, start.resource, 0, _TIMEOUT_MS, start.params, meta
+        )
+
+
+def _read_obstacle(future: Future[OpResult]) -> str:
+    if not future.done():
+        return f"its agent's {CHECK_START} did not answer"
+    result = future.result()
+    return "" if result.rc is Ocf.OK else result.reason or f"its agent's {CHECK_START} failed"
+
+
+def _describe(checks: Iterable[_Check]) -> dict[str, str]:
+    failed = ((check.start, check.obstacle) for check in checks if check.obstacle)
+    return {start.resource: f"{start.resource} cannot start on {start.node}: {obstacle}" for start, obstacle in failed}

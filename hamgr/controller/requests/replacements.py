@@ -1,0 +1,73 @@
+"""Refuses a request that would stop something which could not start again."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import reduce
+
+from hamgr.api import requests as api
+from hamgr.api.exits import Exit
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
+from hamgr.controller.leader import Leader
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.planner.preview import parts
+from hamgr.planner.stages import plan
+from hamgr.scheduler.transition import GraphAction
+
+
+class ChecksPending(Exception):
+    """Nothing was changed yet. The request must be carried out again in a later round."""
+
+
+class Replacements:
+    """Used by the control thread alone."""
+
+    def __init__(self, leader: Leader, clock: Callable[[], float]) -> None:
+        self._observe = leader.observe
+        self._checks = leader.start_checks
+        self._clock = clock
+        self._pending: dict[object, tuple[float, tuple[GraphAction, ...]]] = {}  # by request: since when, for what
+
+    def require_startable(self, request: object) -> tuple[GraphAction, ...]:
+        """Return the starts that the request forces without a check. Raises Refusal, ChecksPending."""
+        if not isinstance(request, api.Move | api.Ban | api.Standby | api.Restart):
+            return ()
+        if request.anyway:
+            return self._list_starts(request)
+        if obstacles := self.find_obstacles(request):
+            text = f"{'; '.join(obstacles)}. Nothing was changed: fix that first, or force the stop with `--anyway`"
+            raise Refusal(text, Exit.UNAVAILABLE)
+        return ()
+
+    def find_obstacles(self, request: object) -> tuple[str, ...]:
+        """Raises ChecksPending."""
+        earlier = self._pending.pop(request, None)
+        since, starts = earlier or (self._clock(), self._list_starts(request))
+        if (obstacles := self._checks.check(starts, since)) is None:
+            self._pending[request] = since, starts
+            raise ChecksPending
+        return tuple(obstacles.values())
+
+    def _list_starts(self, request: object) -> tuple[GraphAction, ...]:
+        """Return the starts that the request causes, and those already planned for what it names."""
+        before = self._observe()
+        overrides, cib, states = before.records.overrides, before.configured.cib, before.records.member_states
+        match request:
+            case api.Move() | api.Ban():
+                change = overrides.prefer if isinstance(request, api.Move) else overrides.ban
+                after = before.with_overrides(change(request.resource, request.node, request.role))
+                named = parts(cib, request.resource)
+            case api.Standby(on=True):
+                after = before.with_overrides(overrides.node_attribute(request.node, "standby", "on"))
+                named = tuple(
+                    base_of(e.id) for e in before.records.state(request.node).resources if history.is_active(e)
+                )
+            case api.Restart():
+                named = parts(cib, request.resource)
+                instances = [name for name in before.configured.primitives if base_of(name) in named]
+                after = before.with_states(reduce(history.outdated, instances, state) for state in states)
+            case _:
+                return ()
+        blocked = self._checks.obstacles
+        return tuple(s for s in plan(after).checks if s.resource not in blocked or base_of(s.resource) in named)

@@ -1,0 +1,105 @@
+"""Nothing that serves is stopped for a start that cannot work."""
+
+from concurrent.futures import Future
+from unittest.mock import Mock
+
+import pytest
+from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
+from fixtures.leader_world import FILE, SPECS, at_once
+
+from hamgr.api import requests as api
+from hamgr.api.wire import to_value
+from hamgr.cli.change import Change, check_file
+from hamgr.cli.exits import CommandError
+from hamgr.controller.requests.answers import RequestAnswers
+from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
+from hamgr.planner import gitops
+from hamgr.store.requests import Request
+
+ON_N1 = "location: {resource: a, node: n1, score: 50}"
+REQUESTS = [api.Move("a", "n2"), api.Ban("a", "n1"), api.Standby("n1", on=True), api.Restart("a")]
+
+
+def refuse(op):
+    return at_once(lambda: OpResult(op, Ocf.ERR_GENERIC, ExecStatus.DONE, "it violates PodSecurity"))
+
+
+def serve(base="group", check=refuse):
+    day = SetDay(file_with(base, ON_N1))
+    day.rest()
+    day.executor.check_start = check
+    day.trace.clear()
+    return day
+
+
+@pytest.mark.parametrize("wanted", REQUESTS, ids=lambda each: each.kind)
+def test_request_is_refused_unless_forced(wanted):
+    day = serve()
+    with pytest.raises(Refusal, match=r"db cannot start on n.: it violates PodSecurity"):
+        day.order(wanted.kind, **to_value(wanted))
+    day.rest()
+    assert (day.trace, day.cluster_state.overrides.entries()) == ([], {})
+    day.order(wanted.kind, **to_value(wanted) | {"anyway": True})
+    day.rest()
+    assert "stop db@n1" in day.trace
+
+
+@pytest.mark.parametrize(
+    ("base", "old", "new"),
+    [("group", "set/m", "set/mm"), ("group", "n1, score: 50", "n2, score: INFINITY"), ("pair", "set/m", "set/mm")],
+)
+def test_changed_file_waits_until_the_start_can_work(base, old, new):
+    day = serve(base)
+    day.change(old, new)
+    for _ in range(40):
+        day.advance(1)
+    assert (day.trace, day.executor.busy()) == ([], ())
+    assert "start-impossible" in [finding.code for finding in Desk(day).look().findings]
+    del day.executor.check_start
+    day.advance(6)
+    day.rest()
+    assert any(line.startswith("start db") for line in day.trace)
+
+
+@pytest.mark.parametrize("fault", ["node", "db", "disk"])
+def test_recovery_waits_for_no_check(fault):
+    day = serve(check=lambda _op: Future())
+    day.change("set/m", "set/mm")
+    day.advance()
+    assert not day.transitions.idle
+    began = day.time
+    day.lose("n1") if fault == "node" else day.sick.add((fault, "n1"))
+    day.until(lambda: bool(day.ops("start", "db")))
+    assert day.time - began < 5
+
+
+def test_request_is_answered_once_its_check_has_ended():
+    result = Future()
+    day, queue = serve(check=lambda _op: result), Mock()
+    queue.take.return_value = iter([Request("1", "check-drain", {"node": "n1"}, "me", 0.0)])
+    answers = RequestAnswers(queue, RequestHandlers(day.parts, day.leader, None, None), None, lambda: True)
+    answers.note()
+    answers.advance()
+    queue.answer.assert_not_called()
+    result.set_result(refuse(None).result())
+    answers.advance()
+    (obstacle,) = queue.answer.call_args.args[1]["obstacles"]
+    assert obstacle.endswith("it violates PodSecurity")
+
+
+def test_plain_restart_has_no_field_that_a_released_leader_refuses():
+    assert to_value(api.Restart("a")) == {"resource": "a"}
+
+
+@pytest.mark.parametrize("agent", ["ocf:heartbeat:IPaddr2", "systemd:nginx"])
+def test_file_with_an_agent_that_cannot_run_is_not_applied(agent):
+    text = FILE.replace("disk, agent: dummy", f"vip, agent: '{agent}'")
+    with pytest.raises(CommandError, match="cannot run") as refused:
+        check_file(Change(text, "cluster.yaml"))
+    assert refused.value.code == 78
+    with pytest.raises(gitops.Refused, match="cannot run"):
+        gitops.checked(text, "test", SPECS)
