@@ -12,10 +12,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from hamgr.daemon.imports import import_sparingly
-
-import_sparingly("structlog")  # before the modules that log
-
 import structlog
 
 from hamgr import __version__
@@ -127,9 +123,6 @@ def explain(error: Exception, config: Path) -> tuple[str, int]:
 
 def _run(path: Path, settings: Settings) -> int:
     gc.set_threshold(*_COLLECT_AFTER)  # for the imports as well
-    import_sparingly("pymysql")
-    if settings.kubernetes.enabled:
-        import_sparingly("kubernetes")
     from hamgr.daemon.wiring import build
 
     heap = Heap()

@@ -1,22 +1,19 @@
-"""A look at single keys of etcd by its JSON gateway, for commands that are a process for each answer.
+"""Reads single keys through etcd's JSON gateway, which spares `hamgr status` the import of gRPC.
 
-The client library takes longer to import than `hamgr status` may take, and Python's own HTTP client, which brings all
-of email along, a quarter of that. So two requests are written and read here. This asks once, says nothing of what has
-gone wrong, and leaves that to `Store`, which asks every member, explains, and can do all else.
+It tries each member once and reports no errors. After a failure the caller uses `Store`, which explains it.
 """
 
 from __future__ import annotations
 
 import json
-import socket
+import ssl
 from base64 import b64decode, b64encode
+from collections.abc import Iterable, Mapping
+from typing import Any
 
-TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-    from typing import Any, BinaryIO
+import urllib3
 
-    from hamgr.store.config import Address, StoreConfig
+from hamgr.store.config import Address, StoreConfig
 
 _ENOUGH_S = 1.0
 
@@ -38,52 +35,26 @@ def glance(config: StoreConfig, keys: Iterable[str]) -> tuple[dict[str, Any], tu
             kvs = [kv for each in ranges for kv in each]
             values = {wanted[b64decode(kv["key"]).decode()]: json.loads(b64decode(kv["value"])) for kv in kvs}
             return values, tuple(sorted({str(alarm.get("alarm")) for alarm in alarms.get("alarms") or ()}))
-        except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        except (urllib3.exceptions.HTTPError, OSError, ValueError, KeyError, TypeError, AttributeError):
             continue
     return None
 
 
 def _ask(config: StoreConfig, address: Address, questions: Mapping[str, Any]) -> list[Any]:
-    """The answers to several questions, put at once on one connection. Raises OSError, ValueError, KeyError."""
-    with _connect(config, address) as connection:
-        for path, question in questions.items():
-            body = json.dumps(question).encode()
-            head = f"POST {path} HTTP/1.1\r\nHost: {address.netloc}\r\nContent-Length: {len(body)}\r\n\r\n"
-            connection.sendall(head.encode() + body)
-        with connection.makefile("rb") as stream:
-            return [_answer(stream) for _ in questions]
+    """Return the answers to several requests on one connection. Raises HTTPError, OSError, ValueError."""
+    with _connect(config, address) as pool:
+        answers = [
+            pool.request("POST", path, json=body, timeout=_ENOUGH_S, retries=False) for path, body in questions.items()
+        ]
+    if failed := [answer.status for answer in answers if answer.status != 200]:
+        raise ValueError(f"etcd's gateway answers with {failed[0]}")
+    return [answer.json() for answer in answers]
 
 
-def _connect(config: StoreConfig, address: Address) -> socket.socket:
-    connection = socket.create_connection((address.host, address.port), timeout=_ENOUGH_S)
+def _connect(config: StoreConfig, address: Address) -> urllib3.HTTPConnectionPool:
     if not address.tls:
-        return connection
-    import ssl
-
-    try:
-        context = ssl.create_default_context(cafile=None if config.ca is None else str(config.ca))
-        if config.cert is not None:
-            context.load_cert_chain(config.cert, config.key)
-        return context.wrap_socket(connection, server_hostname=address.host)
-    except (OSError, ValueError):
-        connection.close()
-        raise
-
-
-def _answer(stream: BinaryIO) -> Any:
-    """The JSON of one HTTP response. Raises ValueError, KeyError when it is none, or says that something is wrong."""
-    status = stream.readline().split()
-    if status[1:2] != [b"200"]:
-        raise ValueError(f"etcd's gateway answers with {status[1:]}")
-    headers = {}
-    while line := stream.readline().strip():
-        name, _, value = line.partition(b":")
-        headers[name.lower()] = value.strip().lower()
-    if headers.get(b"transfer-encoding") != b"chunked":
-        return json.loads(stream.read(int(headers[b"content-length"])))
-    body = b""
-    while size := int(stream.readline(), 16):
-        body += stream.read(size)
-        stream.readline()
-    stream.readline()
-    return json.loads(body)
+        return urllib3.HTTPConnectionPool(address.host, address.port)
+    context = ssl.create_default_context(cafile=None if config.ca is None else str(config.ca))
+    if config.cert is not None:
+        context.load_cert_chain(config.cert, config.key)
+    return urllib3.HTTPSConnectionPool(address.host, address.port, ssl_context=context)

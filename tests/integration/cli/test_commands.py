@@ -146,7 +146,7 @@ sys.exit(code)
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.startswith("CLUSTER OK")
     assert "hamgr.store.glance" in done.stderr.splitlines()
-    slow = {"click", "grpc", "http.client", "pydantic", "structlog", "typing"}
+    slow = {"click", "grpc", "pydantic", "structlog"}
     assert slow.isdisjoint(done.stderr.splitlines())
 
 
