@@ -5,6 +5,7 @@ Implements the "Rules" chapter of Pacemaker Explained with the type rules of Pac
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, field
 
 from hamgr.cib.model import (
@@ -37,6 +38,8 @@ class Context:
     op_interval_ms: int = 0
     params: Mapping[str, str] = field(default_factory=dict)  # for value-source="param"
     meta: Mapping[str, str] = field(default_factory=dict)  # for value-source="meta"
+
+    exact: bool = False  # see `Behavior.exact_comparisons`
 
 
 def holds(rule: Rule, context: Context) -> bool:
@@ -118,7 +121,7 @@ def _expression_holds(part: Expression, context: Context, attributes: Mapping[st
         return left is not None
     if operation == "not_defined":
         return left is None
-    order = compare(left, right, part.type, operation)
+    order = compare(left, right, part.type, operation, context.exact)
     if operation == "eq":
         return order == 0
     if operation == "ne":
@@ -128,7 +131,7 @@ def _expression_holds(part: Expression, context: Context, attributes: Mapping[st
     return {"lt": order < 0, "lte": order <= 0, "gt": order > 0, "gte": order >= 0}.get(operation, False)
 
 
-def compare(left: str | None, right: str | None, kind: str, operation: str) -> int:
+def compare(left: str | None, right: str | None, kind: str, operation: str, exact: bool = False) -> int:
     """Order two attribute values: negative, zero or positive; a missing value comes before any other."""
     if left is None or right is None:
         return (left is not None) - (right is not None)
@@ -139,10 +142,13 @@ def compare(left: str | None, right: str | None, kind: str, operation: str) -> i
     if kind in ("integer", "number"):
         reader = _integer if kind == "integer" else _number
         a, b = reader(left), reader(right)
-        if a is not None and b is not None:
+        limit = 2**63 if kind == "integer" else math.inf
+        if a is not None and b is not None and not (exact and max(abs(a), abs(b)) >= limit):
             return (a > b) - (a < b)
     elif kind == "version":
         va, vb = _version(left), _version(right)
+        if exact:
+            va, vb = va + (0,) * len(vb), vb + (0,) * len(va)
         return (va > vb) - (va < vb)
     x, y = left.casefold(), right.casefold()
     return (x > y) - (x < y)

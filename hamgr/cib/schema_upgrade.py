@@ -18,7 +18,9 @@ def upgrade_schema(cib: model.Cib) -> model.Cib:
     )
     return replace(
         cib,
-        options=upgrade.drop_option(cib.options, "remove-after-stop"),
+        options=upgrade.drop_option(
+            upgrade.drop_option(cib.options, "fencing-action", "poweroff"), "remove-after-stop"
+        ),
         rsc_defaults=upgrade.drop_option(cib.rsc_defaults, "restart-type"),
         nodes=tuple(replace(node, type="member") if node.type == "ping" else node for node in cib.nodes),
         resources=tuple(filter(None, map(upgrade.convert_resource, cib.resources))),
@@ -31,11 +33,13 @@ class _Upgrade:
     def __init__(self) -> None:
         self.dropped: list[str] = []
 
-    def drop_option(self, sets: tuple[model.NvSet, ...], name: str) -> tuple[model.NvSet, ...]:
-        if not any(pair[0] == name for one in sets for pair in one.pairs):
+    def drop_option(self, sets: tuple[model.NvSet, ...], name: str, value: str = "") -> tuple[model.NvSet, ...]:
+        """Return the sets without an option, or without one of its values."""
+        found = {pair for one in sets for pair in one.pairs if pair[0] == name and value in ("", pair[1])}
+        if not found:
             return sets
-        self.dropped.append(f"the option {name}")
-        return tuple(replace(one, pairs=tuple(pair for pair in one.pairs if pair[0] != name)) for one in sets)
+        self.dropped.append(f"{name}={value}" if value else f"the option {name}")
+        return tuple(replace(one, pairs=tuple(pair for pair in one.pairs if pair not in found)) for one in sets)
 
     def drop_lifetime(self, constraint: model.Constraint) -> model.Constraint:
         if constraint.lifetime is None or isinstance(constraint, model.Location):

@@ -31,6 +31,8 @@ class Behavior:
         self.undefined_attributes_without_node = v3
         # A location rule skips nodes that lack its score-attribute (off: bans them). Role Started means any role.
         self.lenient_location_rules = v3
+        # In rules, numbers beyond 64 bits compare as text, and version 1.0 equals version 1.
+        self.exact_comparisons = pacemaker
         # Tags and templates: one member is enough in a set, two cannot be colocated, then-action defaults to start.
         self.tags_are_sets = pacemaker
         # A timeout of 0 is the default, and pcmk_monitor_timeout does not apply to recurring monitors.
@@ -63,6 +65,8 @@ class Behavior:
         self.fences_pending_nodes = v3
         # Without quorum, a remote node is fenced only if no other partition could take its connection.
         self.remote_fencing_needs_quorum = v3
+        # A remote node whose connection was removed from the configuration is unclean until its state is seen.
+        self.removed_remotes_start_unclean = v3
         # requires=unfencing enables unfencing, and a changed device definition repeats it.
         self.tracks_unfencing_devices = pacemaker
 
@@ -98,5 +102,7 @@ class Behavior:
         self.probes_precede_shutdown = v3
         # The node attribute probe_complete=false suspends probing.
         self.honors_probe_complete = not v3
+        # A Serialize order does not hide a later order between the same actions.
+        self.serialize_is_separate = v3
         # Between ordered sets, the first set's action decides whether it must be runnable. Off: the second's.
         self.first_set_decides_blocking = v3

@@ -111,3 +111,18 @@ def test_removed_resource_class_is_dropped_with_a_warning():
     transition = schedule(replace(cib, decide_as=LATEST), NOW)
     assert [line.resource for line in transition.summary] == ["A"]
     assert transition.warnings == ('Pacemaker 3 ignores the upstart resource "old".',)
+
+
+def test_serialize_does_not_hide_a_mandatory_order():
+    orders = '<rsc_order id="s" first="B" then="A" kind="Serialize"/><rsc_order id="m" first="B" then="A"/>'
+    assert nodes_of("stop", cluster(A + primitive("B"), constraints=orders, active={"A": "n1"})) == ["n1"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "left", "right"), [("version", "1.0", "1"), ("integer", str(2**63), "95"), ("number", "1e999", "2")]
+)
+def test_rule_comparisons_at_their_limits(kind, left, right):
+    expression = f'<expression id="e" attribute="x" operation="lte" value="{right}" type="{kind}"/>'
+    prefer = f'<rsc_location id="l" rsc="A"><rule id="r" score="5">{expression}</rule></rsc_location>'
+    text = cluster(A, constraints=prefer, attributes={"n3": {"x": left}})
+    assert (nodes_of("start", text), nodes_of("start", text, NATIVE)) == (["n3"], ["n1"])

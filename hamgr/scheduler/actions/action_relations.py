@@ -49,6 +49,8 @@ if TYPE_CHECKING:
 # What an update changed.
 FIRST, THEN = 1, 2
 
+_REQUIRING = O_IMPLIES_THEN | O_RESTART | O_IMPLIES_FIRST | O_PROMOTED_IMPLIES_FIRST
+_BLOCKING = O_ONE_OR_MORE | O_PROBE | O_RUNNABLE_LEFT
 _DONE_TASK = {"start": "running", "stop": "stopped", "promote": "promoted", "demote": "demoted", "notify": "notified"}
 _DONE_TASKS = frozenset(_DONE_TASK.values())
 
@@ -176,8 +178,9 @@ def _spread(work: WorkingSet, first: Action, then: Action, link: Link, first_fla
         link.flags = (link.flags & ~O_IMPLIES_THEN_ON_NODE) | O_IMPLIES_THEN
         node = first.node
     type_ = link.flags
-    changed = _spread_required(work, first, then, node, first_flags, type_)
-    changed |= _spread_runnable(work, first, then, node, first_flags, link)
+    changed = _spread_required(work, first, then, node, first_flags, type_) if type_ & _REQUIRING else 0
+    if type_ & _BLOCKING:
+        changed |= _spread_runnable(work, first, then, node, first_flags, link)
     if then.rsc is not None:
         changed |= _spread_to_resource(work, then.rsc, first, then, node, first_flags, type_)
     if first.flags & RUNNABLE and type_ & O_IMPLIES_THEN_PRINTED and not first_flags & OPTIONAL:

@@ -28,8 +28,13 @@ from hamgr.scheduler.state.working_set import WorkingSet
 
 def find(rsc: Resource, key: str, node: Node | None = None) -> Action | None:
     """The newest action of a resource with this key on this node (None: on any)."""
-    for action in reversed(rsc.actions.get(key, ())):
-        if node is None or action.node is node:
+    actions = rsc.actions.get(key)
+    if not actions:
+        return None
+    if node is None:
+        return actions[-1]
+    for action in reversed(actions):
+        if action.node is node:
             return action
     return None
 

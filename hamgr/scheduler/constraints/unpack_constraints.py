@@ -79,7 +79,10 @@ def _as_sets(
 ) -> tuple[ResourceSet, ...]:
     """A constraint's sets with tags and templates expanded; sets also where a plain name is a tag or template."""
     if sets:
-        return tuple(_expanded(work, s) for s in sets)
+        expanded = tuple(_expanded(work, s) for s in sets)
+        # One unknown resource keeps Pacemaker from expanding any tag of the constraint.
+        broken = work.behavior.tags_are_sets and not all(work.constrained(name) for s in expanded for name in s.members)
+        return sets if broken else expanded
     pairs = list(names)
     if all(_referenced(work, name) is None for name, _ in pairs):
         return ()
@@ -184,6 +187,7 @@ def _matching_nodes(work: WorkingSet, rsc: Resource, rule: model.Rule) -> list[t
             attributes=node.attributes,
             agent=config.agent if config else None,
             meta=rsc.meta,
+            exact=work.behavior.exact_comparisons,
             params=attributes.params(work, rsc, node) if uses_params else {},
         )
         if not rules.holds(rule, context):
@@ -243,10 +247,10 @@ def _symmetry(kind: int, symmetrical: bool | None) -> int:
     return SYMMETRIC if symmetrical else ASYMMETRIC
 
 
-def _flags(kind: int, first_task: str, symmetry: int) -> int:
+def _flags(work: WorkingSet, kind: int, first_task: str, symmetry: int) -> int:
     flags = O_OPTIONAL
     if kind == SERIALIZE:
-        flags |= O_SERIALIZE_ONLY
+        flags = O_SERIALIZE_ONLY if work.behavior.serialize_is_separate else flags | O_SERIALIZE_ONLY
     elif kind == MANDATORY:
         if symmetry == ASYMMETRIC:
             flags |= O_ASYMMETRICAL
@@ -292,7 +296,7 @@ def _order_pair(work: WorkingSet, constraint: model.Order, kind: int, symmetry: 
         return
     first_task = constraint.first_action or "start"
     then_task = constraint.then_action or first_task
-    flags = _flags(kind, first_task, symmetry)
+    flags = _flags(work, kind, first_task, symmetry)
     recovers = kind == OPTIONAL_KIND and then.settings.restart_type_restart
     if recovers:
         flags |= O_IMPLIES_THEN
@@ -307,7 +311,7 @@ def _order_pair(work: WorkingSet, constraint: model.Order, kind: int, symmetry: 
         return
     first_task, then_task = orderings.INVERSE_TASK.get(first_task, ""), orderings.INVERSE_TASK.get(then_task, "")
     if first_task and then_task:
-        flags = _flags(kind, first_task, INVERSE)
+        flags = _flags(work, kind, first_task, INVERSE)
         if recovers:
             flags |= O_IMPLIES_FIRST
         orderings.order_tasks(work, then, then_task, first, first_task, flags)
@@ -344,7 +348,7 @@ def _within_set(work: WorkingSet, constraint: model.Order, group: ResourceSet, p
     if len(members) < 2:
         return
     symmetry = _symmetry(kind, constraint.symmetrical)
-    flags = _flags(kind, task, symmetry)
+    flags = _flags(work, kind, task, symmetry)
     if kind == SERIALIZE:
         for index, first in enumerate(members):
             for then in members[index + 1 :]:
@@ -355,7 +359,7 @@ def _within_set(work: WorkingSet, constraint: model.Order, group: ResourceSet, p
     if symmetry != SYMMETRIC or group.sequential is False:
         return
     inverse = orderings.INVERSE_TASK.get(task, "")
-    flags = _flags(kind, inverse, INVERSE)
+    flags = _flags(work, kind, inverse, INVERSE)
     for first, then in itertools.pairwise(members):
         orderings.order_tasks(work, then, inverse, first, inverse, flags)
 
@@ -367,7 +371,7 @@ def _between_sets(work: WorkingSet, one: ResourceSet, two: ResourceSet, kind: in
     firsts, thens = _members(work, one), _members(work, two)
     if not firsts or not thens:
         return
-    flags = _flags(kind, first_task if work.behavior.first_set_decides_blocking else then_task, symmetry)
+    flags = _flags(work, kind, first_task if work.behavior.first_set_decides_blocking else then_task, symmetry)
     # One of several is enough to go on with when starting; for stopping, all have to be down.
     if not one.require_all and first_task not in ("stop", "demote"):
         enough = cluster_actions.pseudo(work, f"one-or-more:{one.id}")

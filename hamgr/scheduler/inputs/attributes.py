@@ -30,6 +30,7 @@ def params(work: WorkingSet, rsc: Resource, node: Node | None) -> dict[str, str]
     if cached is None:
         context = rules.Context(
             now=work.now,
+            exact=work.behavior.exact_comparisons,
             attributes=work.no_node if node is None else node.attributes,
             agent=rsc.primitive.agent if rsc.primitive else None,
         )

@@ -88,14 +88,19 @@ class _Chain:
         return table
 
     def _add_scores(self, table: NodeScores, rsc: Resource, via: Colocation, factor: float) -> NodeScores:
-        best: dict[str | None, int] = {}
-        for node, score in _own_scores(rsc, via).items():
-            if score > -INFINITY and node.is_available():
-                value = colocation_value(rsc, node, via.attribute)
-                best[value] = max(score, best.get(value, score))
+        best = {
+            node: score for node, score in _own_scores(rsc, via).items() if score > -INFINITY and node.is_available()
+        }
+        if via.attribute != "#uname" or self._work.have_remote_nodes:
+            by_value = {
+                colocation_value(rsc, node, via.attribute): best[node] for node in sorted(best, key=best.__getitem__)
+            }
+            best = {
+                node: by_value.get(colocation_value(self._target, node, via.attribute), -INFINITY) for node in table
+            }
         merged = dict(table)
         for node, weight in table.items():
-            score = best.get(colocation_value(self._target, node, via.attribute), -INFINITY)
+            score = best.get(node, -INFINITY)
             if factor >= 0 or score >= 0 or _must_make_room(via, score):
                 merged[node] = add_weighted(weight, score, factor, self._positive)
         return merged

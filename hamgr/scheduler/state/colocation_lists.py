@@ -44,7 +44,7 @@ def _own(rsc: Resource, as_dependent: bool) -> list[Colocation]:
 
 def _collect(work: WorkingSet, rsc: Resource, as_dependent: bool) -> list[Colocation]:
     found = _own(rsc, as_dependent)
-    if not work.behavior.inherited_colocations:
+    if not work.behavior.inherited_colocations or (rsc.parent is None and rsc.variant != Variant.GROUP):
         return found
     added: list[Colocation] = []
     for collection in _donors(rsc, as_dependent):

@@ -63,6 +63,8 @@ def instance_on(
     """Return the primary's instance on a node, or on any node with the same value of an attribute."""
     for child in instances(primary):
         where = child.location(current)
+        if where is not node and not attribute:
+            continue
         is_there = where is node or (
             attribute
             and where

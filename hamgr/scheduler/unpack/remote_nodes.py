@@ -119,3 +119,5 @@ def adopt_orphan(work: WorkingSet, rsc: Resource) -> None:
         node = nodes.create_node(work, rsc.id, rsc.id, True)
     node.remote_rsc = rsc
     node.shutdown = True
+    if work.behavior.removed_remotes_start_unclean:
+        node.unclean = work.options.fencing and work.options.startup_fencing

@@ -225,7 +225,7 @@ def _remap(
         return rc, status
     if expected >= 0 or work.behavior.strict_history:
         status = DONE if rc == expected else ERROR
-    if rc == NOT_RUNNING and expired and rc != op.rc:
+    if rc == NOT_RUNNING and expired and rc != op.rc and not work.behavior.strict_history:
         # A masked failure that no longer counts says nothing about the resource.
         return rc, status
     inert = expired and work.behavior.expired_results_are_inert

@@ -62,13 +62,18 @@ def summed_flags(work: WorkingSet, action: Action, parts: list[Resource], node: 
     """A collection's action is required if any part's is, and runnable if any part's is."""
     flags = OPTIONAL | RUNNABLE | PSEUDO
     any_runnable = False
+    # The instances of a collection are all of one kind.
+    suffix = f"_{_part_action_task(parts[0], action)}_0" if parts else ""
     for child in parts:
-        child_action = resource_actions.find_task(
-            child, _part_action_task(child, action), None if child.children else node
-        )
+        is_primitive = child.variant == Variant.PRIMITIVE
+        if is_primitive and any_runnable and not flags & OPTIONAL:
+            break
+        child_action = resource_actions.find(child, child.id + suffix, None if child.children else node)
         if child_action is None:
             continue
-        child_flags = work.variants[child.variant].action_flags(work, child_action, node)
+        child_flags = (
+            child_action.flags if is_primitive else work.variants[child.variant].action_flags(work, child_action, node)
+        )
         if flags & OPTIONAL and not child_flags & OPTIONAL:
             flags &= ~OPTIONAL
             action.flags &= ~OPTIONAL
