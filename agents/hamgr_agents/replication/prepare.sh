@@ -241,7 +241,7 @@ seed() {
         touch "$incoming/hamgr-emptied"
         sync -f "$data"
     fi
-    find "$incoming" -mindepth 1 -maxdepth 1 ! -name 'hamgr-*' ! -name mysql ! -name '*_binlog_info' \
+    find "$incoming" -mindepth 1 -maxdepth 1 ! -name 'hamgr-*' ! -name mysql ! -name lost+found ! -name '*_binlog_info' \
         -exec mv -t "$data" {} +
     [ ! -d "$incoming/mysql" ] || mv "$incoming/mysql" "$data/mysql"
     cp "$incoming/hamgr-positions.sql" "$run/positions.sql"

@@ -398,6 +398,19 @@ def test_a_copy_that_is_interrupted_or_not_whole_never_counts_and_is_made_again(
     assert new.ids() == made.databases[0].ids()
 
 
+def test_a_disk_with_lost_and_found_is_seeded_twice(databases: Databases) -> None:
+    """mariadb-backup takes ext4's directory for a database, and sends it with a file in it."""
+    made = started(databases, 2)
+    master, new = made.databases
+    new.kill()
+    for database in made.databases:
+        (database.data / "lost+found").mkdir()
+    with donor(master) as address:
+        for seed in ("1", "2"):
+            assert "the copy is in place" in prepare(new, donors=address, seed=seed)
+    assert list((new.data / "lost+found").iterdir()) == []
+
+
 def test_an_entry_point_fills_a_new_disk_without_waiting_for_a_replica(databases: Databases) -> None:
     """That of the official image has a server without a network, and with all arguments, log `CREATE DATABASE`."""
     (database,) = databases(1)
