@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.metadata import Action, Metadata
+from hamgr.executor.metadata import Action, Capabilities, Metadata
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import CHECK_SWITCHOVER, PROMOTED, WITNESS
 from hamgr.kube.objects import Obj
@@ -51,6 +51,7 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
             Action("meta-data", timeout_s=5),
         ),
         exactly_one_of=(("template", "template_from", "image"),),
+        capabilities=Capabilities(replicates_data=True),
     )
 
     def start(self, ctx: ActionContext) -> ActionResult:

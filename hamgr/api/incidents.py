@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from hamgr.api.events import CONFIGURED, Event
 from hamgr.api.incident import Incident, Outage, Step
-from hamgr.api.status import FenceStatus
+from hamgr.api.status import CLIENTS, DISK, FenceStatus
 
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
 _AFTERMATH_S = 5.0
@@ -17,6 +17,7 @@ _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning 
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
+_PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
 _STOPS = ("stop", "demote")
 _DEGRADED = (190, 191)  # exit codes of a monitor: it serves all the same
 _SYNCED = "What an application had synced to its disk before it acknowledged it is there."
@@ -460,7 +461,8 @@ def _kind_of(noted: _Noted) -> str:
     if noted.task in _STOPS:
         return "stopped"
     agent = str(noted.event.data.get("agent", "")).rpartition(":")[2]
-    return {"volume": "disk", "service": "clients"}.get(agent, "application")
+    purpose = str(noted.event.data.get("purpose") or _PURPOSES_IN_OLD_EVENTS.get(agent))
+    return purpose if purpose in (DISK, CLIENTS) else "application"
 
 
 def _fence_steps(fence: FenceStatus) -> Iterator[_Happened]:

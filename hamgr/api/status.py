@@ -55,6 +55,9 @@ class NodeStatus:
     attributes: Mapping[str, str] = field(default_factory=dict)
 
 
+DISK, CLIENTS, REPLICA = "disk", "clients", "replica"
+
+
 @dataclass(frozen=True, slots=True)
 class ResourceStatus:
     """One line (and, for collections, its children) of the list of resources."""
@@ -77,6 +80,7 @@ class ResourceStatus:
     warm: tuple[str, ...] = ()  # nodes where a pod of it waits that could start at once
     parking: tuple[str, ...] = ()  # nodes where one waits that could not yet
     children: tuple[ResourceStatus, ...] = ()  # a group's members, a clone's instances
+    purpose: str = ""  # by its agent's capabilities: DISK, CLIENTS or REPLICA; empty: any other application
 
     def leaves(self) -> Iterator[ResourceStatus]:
         """The primitives that it is, or that are in it."""

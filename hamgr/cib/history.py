@@ -6,10 +6,10 @@ so the controller and the simulator both record through here.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 
 from hamgr.cib import scores
-from hamgr.cib.model import Agent, Cib, NodeState, OpRecord, ResourceHistory, Started
+from hamgr.cib.model import DEFAULT_FOOTPRINT, Agent, Cib, Footprint, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.cib.scores import INFINITY
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
@@ -609,7 +609,7 @@ def history_to_json(history: ResourceHistory) -> dict[str, Any]:
     default = OpRecord("")
     return {
         "id": history.id,
-        "agent": {name: getattr(history.agent, name) for name in Agent.__match_args__},
+        "agent": _agent_to_json(history.agent),
         "container": history.container,
         "shutdown_lock": history.shutdown_lock,
         **({} if history.started is None else {"started": _started_to_json(history.started)}),
@@ -622,7 +622,7 @@ def history_to_json(history: ResourceHistory) -> dict[str, Any]:
 
 def _started_to_json(started: Started) -> dict[str, Any]:
     return {
-        "agent": {name: getattr(started.agent, name) for name in Agent.__match_args__},
+        "agent": _agent_to_json(started.agent),
         "params": dict(started.params),
         "timeouts": dict(started.timeouts),
         "digest": started.digest,
@@ -653,7 +653,17 @@ def _started_from_json(document: Any) -> Started | None:
 
 
 def _agent_from_json(document: Mapping[str, Any]) -> Agent:
-    return Agent(document.get("standard", ""), document.get("type", ""), document.get("provider", ""))
+    footprint = DEFAULT_FOOTPRINT
+    if isinstance(declared := document.get("footprint"), dict):
+        footprint = Footprint(**{name: declared[name] for name in Footprint.__match_args__ if name in declared})
+    return Agent(
+        document.get("standard", ""), document.get("type", ""), document.get("provider", ""), footprint=footprint
+    )
+
+
+def _agent_to_json(agent: Agent) -> dict[str, Any]:
+    declared = {} if agent.footprint == DEFAULT_FOOTPRINT else {"footprint": asdict(agent.footprint)}
+    return {"standard": agent.standard, "type": agent.type, "provider": agent.provider, **declared}
 
 
 def from_json(document: Mapping[str, Any]) -> NodeState:

@@ -103,12 +103,35 @@ class Node:
 
 
 @dataclass(frozen=True, slots=True)
+class Footprint:
+    """An agent's declaration of what an instance holds on its node, and so of what a fence must prove gone.
+
+    Each text is the name of the parameter that has the value. An instance with a `template`, `workload` or `image`
+    runs a pod named RESOURCE-NODE.
+    """
+
+    namespace: str = ""  # of its pod and claims
+    claim: str = ""  # a PersistentVolumeClaim that it attaches or mounts
+    shared_claims: str = ""  # ReadWriteMany claims that other resources also write to, separated by commas
+    template: str = ""  # its pod's template
+    workload: str = ""  # deployment/NAME or statefulset/NAME, whose template its pod uses
+    image: str = ""  # the image of its pod's only container
+    address: str = ""  # an IP address that it adds to the node
+    processes: bool = False  # whether it runs processes on the node outside a pod
+
+
+DEFAULT_FOOTPRINT = Footprint("namespace", "claim", "shared_claims", "template", "template_from", "image")
+"""For agents that declare none, and for records of hamgr 0.1.0."""
+
+
+@dataclass(frozen=True, slots=True)
 class Agent:
     """Which resource agent runs a resource: ``ocf:heartbeat:IPaddr2``."""
 
     standard: str
     type: str
     provider: str = ""
+    footprint: Footprint = field(default=DEFAULT_FOOTPRINT, compare=False, kw_only=True, repr=False)
 
 
 @dataclass(frozen=True, slots=True)

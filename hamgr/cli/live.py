@@ -19,10 +19,10 @@ from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cluster.bars import bar_id
-from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import STATE, ClusterState, recorded
-from hamgr.cluster.tree import Configured, primitives, tree, values_of
+from hamgr.cluster.tree import Configured, primitives, tree
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import pod_name
 from hamgr.planner.placement.assembly import Assembler
@@ -124,7 +124,7 @@ class Live:
                 yield from (pod_name(name, node) for node in nodes)
 
     def _making_pods(self) -> set[str]:
-        return {one.id for one in primitives(self.cib()) if values_of(one).keys() & MAKE_PODS}
+        return {one.id for one in primitives(self.cib()) if holdings_of(one).has_pod}
 
     def found(self) -> dict[str, str]:
         """Why hamgr has made constraints of its own, by their ids: what it has found in Kubernetes."""

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Order, Primitive
 from hamgr.cluster.fence_targets import claims
-from hamgr.cluster.footprint import disks_of, holds_disk
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.pod_specs import Source, claims_written
 from hamgr.cluster.ties import bound_to
 from hamgr.cluster.tree import Configured, primitives, values_of
@@ -49,10 +49,10 @@ def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
 def readers_beside_writers(cib: Cib, agents: Agents) -> Iterator[str]:
     """On a disk for one node no pod is started beside another: while a reader has it mounted, nothing tells whether
     the writer has let go of it."""
-    parts = [each for each in primitives(cib) if not holds_disk(agents, each.agent, values_of(each))]
+    parts = [each for each in primitives(cib) if not holds_disk(agents, each)]
     writers = {claim: each for each in parts for claim in claims_written(each, {})}
     for reader in parts:
-        for claim in sorted(writers.keys() & disks_of(values_of(reader)) - set(claims_written(reader, {}))):
+        for claim in sorted(writers.keys() & holdings_of(reader).disks - set(claims_written(reader, {}))):
             if claim[1] not in _declared(writers[claim]):
                 yield (
                     f"{reader.id} reads claim {'/'.join(claim)} of {writers[claim].id}: unless that is ReadWriteMany, "
@@ -63,9 +63,9 @@ def readers_beside_writers(cib: Cib, agents: Agents) -> Iterator[str]:
 def _disks_and_pods(cib: Cib, agents: Agents) -> list[tuple[str, str]]:
     """By configured ids, as far as the file itself says who uses which claim."""
     parts = list(primitives(cib))
-    holders = {each.id for each in parts if holds_disk(agents, each.agent, values_of(each))}
-    held = {claim: each.id for each in parts if each.id in holders for claim in disks_of(values_of(each))}
-    used = ((claim, each.id) for each in parts if each.id not in holders for claim in disks_of(values_of(each)))
+    holders = {each.id for each in parts if holds_disk(agents, each)}
+    held = {claim: each.id for each in parts if each.id in holders for claim in holdings_of(each).disks}
+    used = ((claim, each.id) for each in parts if each.id not in holders for claim in holdings_of(each).disks)
     return sorted({(base_of(held[claim]), base_of(pod)) for claim, pod in used if claim in held})
 
 
@@ -80,7 +80,7 @@ def doubled_parameters(cib: Cib, agents: Agents) -> Iterator[str]:
         spec = agents.get(agent)
         for parameter in spec.parameters.values() if spec is not None else ():
             if parameter.unique and values.get(parameter.name):
-                within = values.get("namespace", "") if spec is not None and "namespace" in spec.parameters else ""
+                within = values.get(primitive.agent.footprint.namespace, "")
                 users[agent, parameter.name, within, values[parameter.name]].append(primitive.id)
     for (agent, name, within, value), ids in users.items():
         if len(ids) > 1:
@@ -139,7 +139,7 @@ def refused_sharing(cib: Cib, agents: Agents) -> Iterator[str]:
 
 
 def _declared(primitive: Primitive) -> frozenset[str]:
-    return frozenset(name.strip() for name in values_of(primitive).get("shared_claims", "").split(","))
+    return frozenset(name.strip() for name in holdings_of(primitive).shared_claims.split(","))
 
 
 def listed(ids: Sequence[str]) -> str:

@@ -10,10 +10,10 @@ from typing import Any
 from hamgr.cib import history
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib
-from hamgr.cluster.footprint import MAKE_PODS, disks_of, holds_disk
+from hamgr.cluster.footprint import Holdings, holdings_of, holds_disk
 from hamgr.cluster.removal import running_on
 from hamgr.cluster.templates import spec_in
-from hamgr.cluster.tree import primitives, values_of
+from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents
 from hamgr.fencer.records import Pattern
 from hamgr.kube.cache import Cache
@@ -40,9 +40,9 @@ def claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None = None) -> tup
 
 def all_claims(cib: Cib) -> frozenset[tuple[str, str]]:
     """(namespace, claim) of all that resources hold or mount by the definition, and by what is on record of starts."""
-    params: list[Mapping[str, str]] = [values_of(primitive) for primitive in primitives(cib)]
-    params += [e.started.params for state in cib.node_states for e in state.resources if e.started is not None]
-    return frozenset(disk for values in params for disk in disks_of(values))
+    held = [holdings_of(primitive) for primitive in primitives(cib)]
+    held += [holdings_of(entry.started) for state in cib.node_states for entry in state.resources]
+    return frozenset(disk for each in held for disk in each.disks)
 
 
 def planned_claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None = None) -> tuple[tuple[str, str], ...]:
@@ -58,9 +58,9 @@ def _started_claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None) -> l
         for state in cib.node_states
         for entry in state.resources
         if entry.started is not None and history.may_run(entry)
-        if holds_disk(agents, entry.started.agent, entry.started.params)
+        if holds_disk(agents, entry.started)
         if only is None or entry.id in only
-        for disk in sorted(disks_of(entry.started.params))
+        for disk in sorted(holdings_of(entry.started).disks)
     ]
 
 
@@ -70,9 +70,9 @@ def _defined_claims(cib: Cib, agents: Agents, only: tuple[str, ...] | None) -> d
     for primitive in primitives(cib):
         if only is not None and primitive.id not in only:
             continue
-        values = values_of(primitive)
-        if values.get("claim") and holds_disk(agents, primitive.agent, values):
-            found[primitive.id] = (values.get("namespace") or "default", values["claim"])
+        held = holdings_of(primitive)
+        if held.claim and holds_disk(agents, primitive):
+            found[primitive.id] = (held.namespace, held.claim)
     return found
 
 
@@ -92,7 +92,7 @@ def _not_on_record(cib: Cib) -> set[str]:
     parameters, has the definition in place of the record: for such a resource it is believed as ever.
     """
     active = (entry for state in cib.node_states for entry in state.resources if history.may_run(entry))
-    return {e.id for e in active if e.started is None or not e.started.params.keys() & (MAKE_PODS | {"claim"})}
+    return {e.id for e in active if not (held := holdings_of(e.started)).has_pod and not held.claim}
 
 
 def patterns(cib: Cib, node: str, now: int, only: tuple[str, ...] | None = None) -> tuple[Pattern, ...]:
@@ -105,35 +105,35 @@ def patterns(cib: Cib, node: str, now: int, only: tuple[str, ...] | None = None)
     cluster_state = next((state.resources for state in cib.node_states if state.name == node), ())
     known, active = {entry.id for entry in cluster_state}, set(running_on(cib, node, now))
     recorded = [
-        _pattern(entry.id, node, entry.started.params)
+        _pattern(entry.id, node, holdings_of(entry.started))
         for entry in cluster_state
-        if entry.started is not None and entry.started.params.keys() & MAKE_PODS
+        if holdings_of(entry.started).has_pod
         if entry.id in active and (only is None or entry.id in only)
     ]
     defined, unknown = [], _not_on_record(cib)
     for primitive in primitives(cib):
         absent = primitive.id in known and primitive.id not in active
-        values = {} if absent or (only is not None and primitive.id not in only) else values_of(primitive)
-        if values.keys() & MAKE_PODS and (found := _pattern(primitive.id, node, values)) not in recorded:
+        held = Holdings() if absent or (only is not None and primitive.id not in only) else holdings_of(primitive)
+        if held.has_pod and (found := _pattern(primitive.id, node, held)) not in recorded:
             defined.append(replace(found, planned=primitive.id not in unknown))
     return tuple(dict.fromkeys((*defined, *recorded)))
 
 
-def _pattern(instance: str, node: str, params: Mapping[str, str]) -> Pattern:
+def _pattern(instance: str, node: str, held: Holdings) -> Pattern:
     return Pattern(
-        params.get("namespace") or "default",
+        held.namespace,
         pod_name(instance, node),
-        json.dumps(_listed(params)),
-        params.get("template_from", ""),
+        json.dumps(_listed(held)),
+        held.workload,
         number=number_of(instance) or 0,
     )
 
 
-def _listed(values: Mapping[str, str]) -> list[dict[str, Any]]:
+def _listed(held: Holdings) -> list[dict[str, Any]]:
     """The volumes of the pod that an instance with these parameters is."""
-    listed = volumes_as_used(spec_in(values.get("template", "")))
-    if values.get("image") and values.get("claim"):
-        listed.append({"name": "data", "persistentVolumeClaim": {"claimName": values["claim"]}})
+    listed = volumes_as_used(spec_in(held.template))
+    if held.image and held.claim:
+        listed.append({"name": "data", "persistentVolumeClaim": {"claimName": held.claim}})
     return listed
 
 

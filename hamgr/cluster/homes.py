@@ -12,8 +12,8 @@ from typing import Any
 
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, ResourceHistory
-from hamgr.cluster.footprint import MAKE_PODS
-from hamgr.cluster.tree import primitives, values_of
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.tree import primitives
 from hamgr.kube.objects import home_of, is_instance, uid_of
 
 HOMES = "state/homes"
@@ -50,16 +50,12 @@ def others_among(pods: Iterable[Mapping[str, Any]], cluster: str, homes: Collect
 
 def homes_of(cib: Cib) -> frozenset[tuple[str, str]]:
     """(namespace, resource) of the pods that a configuration can lead to."""
-    made = ((primitive.id, values_of(primitive)) for primitive in primitives(cib))
-    return frozenset(
-        (values.get("namespace") or "default", base_of(name)) for name, values in made if values.keys() & MAKE_PODS
-    )
+    made = ((primitive.id, holdings_of(primitive)) for primitive in primitives(cib))
+    return frozenset((held.namespace, base_of(name)) for name, held in made if held.has_pod)
 
 
 def started_in(entries: Iterable[ResourceHistory]) -> frozenset[tuple[str, str]]:
     """(namespace, resource) of what was started, by what is on record of it."""
     return frozenset(
-        (entry.started.params.get("namespace") or "default", base_of(entry.id))
-        for entry in entries
-        if entry.started is not None
+        (holdings_of(entry.started).namespace, base_of(entry.id)) for entry in entries if entry.started is not None
     )

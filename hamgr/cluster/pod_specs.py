@@ -8,9 +8,9 @@ from typing import Any
 from hamgr.cib.instances import number_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cluster.bars import Bars
-from hamgr.cluster.footprint import holds_disk
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.templates import spec_in
-from hamgr.cluster.tree import primitives, values_of
+from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.objects import Obj, listed_in, name_of
@@ -22,19 +22,18 @@ Source = tuple[str, str]
 
 def source_of(primitive: Primitive) -> Source | None:
     """The workload whose template a resource uses."""
-    values = values_of(primitive)
-    told = values.get("template_from")
-    return (values.get("namespace") or "default", told) if told else None
+    held = holdings_of(primitive)
+    return (held.namespace, held.workload) if held.workload else None
 
 
 def pod_spec(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Mapping[str, Any]:
     """The pod spec of a resource as far as it is known; empty: nothing is."""
-    values, source = values_of(primitive), source_of(primitive)
+    held, source = holdings_of(primitive), source_of(primitive)
     if source is not None:
         return _lent(workloads.get(source), number_of(primitive.id) or 0)
-    if values.get("image") and values.get("claim"):
-        return {"volumes": [{"persistentVolumeClaim": {"claimName": values["claim"]}}]}
-    return spec_in(values.get("template", ""))
+    if held.image and held.claim:
+        return {"volumes": [{"persistentVolumeClaim": {"claimName": held.claim}}]}
+    return spec_in(held.template)
 
 
 def _lent(workload: Obj | None, number: int) -> Mapping[str, Any]:
@@ -49,15 +48,15 @@ def _lent(workload: Obj | None, number: int) -> Mapping[str, Any]:
 
 def claims_used(primitive: Primitive, workloads: Mapping[Source, Obj], agents: Agents) -> tuple[tuple[str, str], ...]:
     """(namespace, claim) of all that a resource holds or mounts."""
-    values = values_of(primitive)
-    held = [values["claim"]] if values.get("claim") and holds_disk(agents, primitive.agent, values) else []
+    held = holdings_of(primitive)
+    attached = [held.claim] if held.claim and holds_disk(agents, primitive) else []
     mounted = [name for name, _ in _mounted(primitive, workloads)]
-    return tuple(dict.fromkeys((values.get("namespace") or "default", name) for name in (*held, *mounted)))
+    return tuple(dict.fromkeys((held.namespace, name) for name in (*attached, *mounted)))
 
 
 def claims_written(primitive: Primitive, workloads: Mapping[Source, Obj]) -> tuple[tuple[str, str], ...]:
     """(namespace, claim) of all that the pods of a resource may write to."""
-    namespace = values_of(primitive).get("namespace") or "default"
+    namespace = holdings_of(primitive).namespace
     written = (name for name, read_only in _mounted(primitive, workloads) if not read_only)
     return tuple(dict.fromkeys((namespace, name) for name in written))
 

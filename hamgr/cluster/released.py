@@ -9,13 +9,13 @@ since those edges of the transition stay; what is ordered after it is not waited
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Group, Primitive, Resource
-from hamgr.cluster.footprint import MAKE_PODS, disks_of, holds_disk
-from hamgr.cluster.tree import tree, values_of
+from hamgr.cluster.footprint import Holdings, Instance, holdings_of, holds_disk
+from hamgr.cluster.tree import tree
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.fencer.records import FenceRecord, VolumeRef
 from hamgr.kube.objects import pod_name
@@ -47,16 +47,18 @@ def proofs_needed(cib: Cib, agents: Agents, node: str, volumes: Sequence[VolumeR
 def released_together(cib: Cib, node: str) -> tuple[tuple[str, ...], ...]:
     """For `Target.together`: the pods there of resources that are free only together."""
     state = history.node_state(cib, node)
-    started = {entry.id: entry.started.params for entry in state.resources if entry.started and history.may_run(entry)}
-    pods = {name: _pod(name, params, node) for name, params in started.items() if params.keys() & MAKE_PODS}
+    started = {
+        entry.id: holdings_of(entry.started) for entry in state.resources if entry.started and history.may_run(entry)
+    }
+    pods = {name: _pod(name, held, node) for name, held in started.items() if held.has_pod}
     of_tops = {top.id: [pods[part.id] for part in tree(top) if part.id in pods] for top in cib.resources}
     several = (frozenset([name]) for name, its in of_tops.items() if len(its) > 1)
     found = (sorted(pod for name in tops for pod in of_tops[name]) for tops in _joined([*several, *_colocated(cib)]))
     return tuple(tuple(each) for each in found if len(each) > 1)
 
 
-def _pod(resource: str, params: Mapping[str, str], node: str) -> str:
-    return f"{params.get('namespace') or 'default'}/{pod_name(resource, node)}"
+def _pod(resource: str, held: Holdings, node: str) -> str:
+    return f"{held.namespace}/{pod_name(resource, node)}"
 
 
 class _Found:
@@ -88,13 +90,13 @@ class _Found:
     def _written_by(self, primitive: Primitive) -> set[str] | None:
         """None: where it writes to is not known."""
         entry = self._entries.get(primitive.id)
-        known = [values_of(primitive), {} if entry is None or entry.started is None else entry.started.params]
+        known: list[Instance] = [primitive] if entry is None or entry.started is None else [primitive, entry.started]
         if capabilities_of(self._agents, primitive.agent).runs_nothing:
             return set()
-        if any(holds_disk(self._agents, primitive.agent, params) for params in known):
-            each = [self._of_claim[disk] for params in known for disk in disks_of(params)]
+        if any(holds_disk(self._agents, one) for one in known):
+            each = [self._of_claim[disk] for one in known for disk in holdings_of(one).disks]
             return set[str]().union(*each) if each and all(each) else None
-        pods = {_pod(primitive.id, params, self._node) for params in known if params}
+        pods = {_pod(primitive.id, holdings_of(one), self._node) for one in known if one.params}
         return {volume for pod in pods for volume in self._of_pod[pod]} or None
 
 

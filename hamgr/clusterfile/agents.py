@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from hamgr.api.status import CLIENTS, DISK, REPLICA
 from hamgr.cib import model
 
 
@@ -37,13 +38,14 @@ class ActionSpec:
 class Capabilities:
     """What hamgr does for the resources of an agent beyond having its actions run. Each agent declares its own.
 
-    holds_disk: an active instance keeps the disk behind the claim that its parameter `claim` names (in `namespace`) on
+    holds_disk: an active instance keeps the disk behind the claim of its `Footprint` on
         its node, and its stop takes it from there. A fence proves such disks gone; a probe that finds one asks whose.
     keeps_claims: it has the actions `protect` and `release`, which put hamgr's finalizer on a claim and take it off.
     ends_any_pod: its `stop` and `unpark` end any pod of hamgr's called RESOURCE-NODE, whatever has made it.
     runs_nothing: nothing of an instance runs on its node, or writes from there.
     watches: kinds of Kubernetes objects, such as EndpointSlice. When one changes, the agent's monitors look at once.
     replaces: types of other cluster managers' agents that it takes the place of: `hamgr import` names it for them.
+    replicates_data: its instances are a primary and replicas, and report a `ReplicaStatus`.
     """
 
     holds_disk: bool = False
@@ -52,6 +54,12 @@ class Capabilities:
     runs_nothing: bool = False
     watches: tuple[str, ...] = ()
     replaces: tuple[str, ...] = ()
+    replicates_data: bool = False
+
+    @property
+    def purpose(self) -> str:
+        """As `ResourceStatus.purpose`."""
+        return DISK if self.holds_disk else CLIENTS if self.runs_nothing else REPLICA if self.replicates_data else ""
 
 
 NO_CAPABILITIES = Capabilities()
@@ -67,6 +75,7 @@ class AgentSpec:
     # Groups of parameters of which exactly one must be given, such as (template, template-from).
     exactly_one_of: tuple[tuple[str, ...], ...] = ()
     capabilities: Capabilities = NO_CAPABILITIES
+    footprint: model.Footprint = model.DEFAULT_FOOTPRINT
 
 
 Agents = Mapping[str, AgentSpec]

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
+from hamgr.cib.model import DEFAULT_FOOTPRINT, Footprint
 from hamgr.clusterfile.agents import NO_CAPABILITIES, ActionSpec, AgentSpec, ParameterSpec
 from hamgr.clusterfile.agents import Capabilities as Capabilities  # agents have it from here
 
@@ -56,6 +57,7 @@ class Metadata:
     actions: tuple[Action, ...]
     exactly_one_of: tuple[tuple[str, ...], ...] = ()
     capabilities: Capabilities = NO_CAPABILITIES
+    footprint: Footprint = DEFAULT_FOOTPRINT
 
     def has(self, name: str) -> bool:
         """Whether the agent has a parameter of that name."""
@@ -86,6 +88,7 @@ class Metadata:
             ),
             exactly_one_of=self.exactly_one_of,
             capabilities=self.capabilities,
+            footprint=self.footprint,
         )
 
     def to_xml(self) -> str:

@@ -14,6 +14,7 @@ from hamgr.cib.history import set_attributes, was_promoted
 from hamgr.cib.model import NodeState
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
+from hamgr.executor.replicas import REPLICA_STATE, STATE, ReplicaState, ReplicaStatus
 
 __all__ = [
     "AILING",
@@ -49,9 +50,9 @@ __all__ = [
     "without_attributes",
 ]
 
-STATE, READS, WRITES = "state-", "reads-", "writes-"
-"""Prefixes of attributes, each followed by the instance, that are for people and for the agent `service`: a line on how
-the instance fares; `yes` where it may serve reads, else why not; and of a promoted one why writes to it wait, if they
+READS, WRITES = "reads-", "writes-"
+"""Prefixes of attributes, each followed by the instance, that are for people and for the agent `service`:
+`yes` where it may serve reads, else why not; and of a promoted one why writes to it wait, if they
 do. The scheduler is not asked because of them."""
 SEED = "seed-"
 """Prefix of an attribute by which an instance that is not promoted asks for a copy of the others' data in place of its
@@ -77,6 +78,7 @@ MISCONFIGURED = "misconfigured-"
 NOTE = "note-"
 """Prefix of an attribute of any instance that the status shows as a notice."""
 PREFIXES = (
+    REPLICA_STATE,
     STATE,
     READS,
     WRITES,
@@ -207,13 +209,13 @@ def is_in_step(instance: str, attributes: Mapping[str, str]) -> bool:
 
 
 def is_kept_out(instance: str, attributes: Mapping[str, str]) -> bool:
-    """Whether its agent begins its state with "kept out": no waiting makes it follow. attributes: of its node."""
-    return attributes.get(f"{STATE}{instance}", "").startswith("kept out")
+    """Whether an instance has diverged: no waiting makes it follow. attributes: of its node."""
+    return ReplicaStatus.from_attributes(instance, attributes).state is ReplicaState.DIVERGED
 
 
 def has_stopped_following(instance: str, attributes: Mapping[str, str]) -> bool:
-    """The same for "replication stopped", which it does at an error."""
-    return attributes.get(f"{STATE}{instance}", "").startswith("replication stopped")
+    """Whether its replication has stopped at an error."""
+    return ReplicaStatus.from_attributes(instance, attributes).state is ReplicaState.BROKEN
 
 
 def _score(instance: str, attributes: Mapping[str, str]) -> int:

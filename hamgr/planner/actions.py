@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Set
 from dataclasses import replace
 
-from hamgr.cluster.footprint import holds_disk
-from hamgr.clusterfile.agents import Agents
 from hamgr.executor.sets import Peer
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
@@ -47,7 +45,3 @@ def has_task(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
     """Whether the transition has this task for one of these instances."""
     names = {peer.instance for peer in peers}
     return any(action.task == task and action.resource in names for action in transition.actions)
-
-
-def is_disk_action(action: GraphAction, agents: Agents) -> bool:
-    return action.agent is not None and holds_disk(agents, action.agent, action.params)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from hamgr.cib.model import Cib
 from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.fence_targets import claims, patterns
-from hamgr.cluster.footprint import disks_of
+from hamgr.cluster.footprint import Holdings
 from hamgr.cluster.graph import following
 from hamgr.cluster.released import proofs_needed, stops_before, waiting_for_it
 from hamgr.cluster.tree import attributes_of
@@ -89,7 +89,7 @@ def _volumes(file: ClusterFile, cib: Cib, node: str, now: int) -> list[VolumeRef
     lent = []
     for pod in patterns(cib, node, now):
         user = f"{pod.namespace}/{pod.name}"
-        for claim in disks_of({"namespace": pod.namespace, "template": f'{{"spec": {{"volumes": {pod.volumes}}}}}'}):
+        for claim in Holdings(pod.namespace, template=f'{{"spec": {{"volumes": {pod.volumes}}}}}').disks:
             users.setdefault(claim, []).append(user)
         if pod.workload:
             lent.append(VolumeRef(f"the claims of {pod.namespace}/{pod.workload}", "", "", users=(user,)))

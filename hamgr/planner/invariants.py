@@ -10,12 +10,12 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cluster.footprint import disks_of, holds_disk, uses_of
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.graph import following, reached, walkable, with_what_waits
 from hamgr.cluster.present import present
 from hamgr.cluster.ties import list_mandatory_orders
 from hamgr.clusterfile.agents import name_of
-from hamgr.planner.actions import is_disk_action, remove_actions
+from hamgr.planner.actions import remove_actions
 from hamgr.planner.admission.stage import keep_serving, narrow
 from hamgr.planner.draft import Draft
 from hamgr.scheduler.state import constants
@@ -61,16 +61,12 @@ def _check_single_writer(timeline: _Timeline) -> _Violations:
     draft = timeline.draft
     holders: dict[tuple[str, str], set[str]] = defaultdict(set)
     for entry in (entry for state in draft.plan.records.member_states for entry in state.resources):
-        if (
-            entry.started
-            and history.is_active(entry)
-            and holds_disk(draft.snapshot.agents, entry.agent, entry.started.params)
-        ):
-            for disk in disks_of(entry.started.params):
+        if entry.started and history.is_active(entry) and holds_disk(draft.snapshot.agents, entry.started):
+            for disk in holdings_of(entry.started).disks:
                 holders[disk].add(entry.id)
-    starts = [action for action in timeline.checked if action.task == "start" and uses_of(action.params)]
+    starts = [action for action in timeline.checked if action.task == "start" and holdings_of(action).exclusive]
     for start in (each for each in starts if draft.configured.unique.get(each.resource) is not False):
-        held = disks_of(start.params) if is_disk_action(start, draft.snapshot.agents) else ()
+        held = holdings_of(start).disks if holds_disk(draft.snapshot.agents, start) else ()
         rivals, preceding = {start.resource}.union(*(holders[disk] for disk in held)), timeline.list_preceding(start)
         stopped = [action for action in preceding if action.task != "start"]
         active = {place for name in rivals for place in timeline.find_active("start", base_of(name), stopped)}

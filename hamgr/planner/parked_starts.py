@@ -32,7 +32,7 @@ def may_stay(transition: Transition, configured: Configured, agents: Agents) -> 
 def _is_of_an_application(action: GraphAction, agents: Agents) -> bool:
     if action.kind != "rsc" or action.agent is None or action.agent.standard == "stonith":
         return False
-    return not (capabilities_of(agents, action.agent).runs_nothing or holds_disk(agents, action.agent, action.params))
+    return not (capabilities_of(agents, action.agent).runs_nothing or holds_disk(agents, action))
 
 
 def _after_others_have_left(

@@ -12,7 +12,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
-from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.overrides import Override, Overrides
 from hamgr.cluster.tree import Configured, tree, whole_of
 from hamgr.clusterfile.agents import Agents
@@ -67,7 +67,7 @@ def foresee(snapshot: Snapshot) -> Foresight:
 
 def _in_turn(cib: Cib, transition: Transition, agents: Agents) -> Iterator[str]:
     early = may_stay(transition, Configured.of(cib), agents)
-    for start in (each for each in transition.actions if each.task == "start" and each.params.keys() & MAKE_PODS):
+    for start in (each for each in transition.actions if each.task == "start" and holdings_of(each).has_pod):
         if pod_name(start.resource, start.node) not in early and (whole := whole_of(cib, start.resource)) is not None:
             yield whole.id
 

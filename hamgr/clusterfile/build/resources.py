@@ -49,13 +49,14 @@ class ResourceBuilder:
 
     def _primitive(self, entry: PrimitiveEntry) -> model.Primitive:
         agent = self._agents.get(entry.agent)
-        takes_namespace = agent is not None and "namespace" in agent.parameters
-        implied = takes_namespace and "namespace" not in names_in(entry.params)
-        where = (("namespace", self._namespace),) if implied else ()
+        footprint = model.DEFAULT_FOOTPRINT if agent is None else agent.footprint
+        takes_namespace = agent is not None and footprint.namespace in agent.parameters
+        implied = takes_namespace and footprint.namespace not in names_in(entry.params)
+        where = ((footprint.namespace, self._namespace),) if implied else ()
         extra = (model.NvSet(where, id=f"{entry.id}-namespace", score=-INFINITY),) if where else ()
         return model.Primitive(
             id=entry.id,
-            agent=agent_of(entry.agent),
+            agent=replace(agent_of(entry.agent), footprint=footprint),
             ops=self._operations(entry.id, entry.operations, agent),
             params=(*model_sets(entry.params, f"{entry.id}-params"), *extra),
             meta=option_sets(entry.meta, f"{entry.id}-meta"),

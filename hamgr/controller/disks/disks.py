@@ -10,12 +10,12 @@ from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.cluster.claims import Claim
-from hamgr.cluster.footprint import disks_of, holds_disk, uses_of
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.node_rules import NO_DRIVER, SHARED, NodeRule
 from hamgr.cluster.pod_specs import Source, claims_used, source_of
 from hamgr.cluster.removal import running_on
-from hamgr.cluster.tree import primitives, values_of
+from hamgr.cluster.tree import primitives
 from hamgr.controller.disks import findings
 from hamgr.controller.disks.findings import Sharing
 from hamgr.controller.disks.workloads import Workloads
@@ -104,8 +104,8 @@ class Disks:
         if self._cache is None:
             return {}
         agents = self._cluster.agents
-        holders = (each for each in primitives(cib) if holds_disk(agents, each.agent, values_of(each)))
-        held = {claim: each.id for each in holders for claim in disks_of(values_of(each))}
+        holders = (each for each in primitives(cib) if holds_disk(agents, each))
+        held = {claim: each.id for each in holders for claim in holdings_of(each).disks}
         found = findings.foreign_pods(self._cache.list(POD), held, self._cluster_name)
         used = {claim: f"{held[claim]}: {findings.foreign_use(pod, claim)}" for pod, claim in found}
         known = self._workloads.known()
@@ -136,7 +136,7 @@ class Disks:
             claim
             for entry in self._cluster_state.state(node).resources
             if entry.started is not None and entry.id in chosen
-            for claim in disks_of(entry.started.params)
+            for claim in holdings_of(entry.started).disks
         )
         for claim, (pvc, pv) in self.of(cib, cache, chosen, started).items():
             why = findings.doomed_disk(claim, pvc, pv)
@@ -187,9 +187,9 @@ def kept_disks(cib: Cib, now: int) -> Iterator[NodeRule]:
 
     now: seconds since the epoch.
     """
-    uses = {primitive.id: uses_of(values_of(primitive)) for primitive in primitives(cib)}
+    uses = {primitive.id: holdings_of(primitive).exclusive for primitive in primitives(cib)}
     kept = {
-        (entry.id, state.name): uses_of(entry.started.params) - uses.get(entry.id, frozenset())
+        (entry.id, state.name): holdings_of(entry.started).exclusive - uses.get(entry.id, frozenset())
         for state in cib.node_states
         for entry in state.resources
         if entry.started is not None and history.is_active(entry)

@@ -11,11 +11,12 @@ from hamgr.cib import history, scores
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Started
-from hamgr.cluster.footprint import holder, holds_disk
+from hamgr.cluster.footprint import find_other_holder, holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.node_rules import CORDONED
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.tree import whole_of
+from hamgr.clusterfile.agents import capabilities_of
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.seeding import seed_anew
 from hamgr.controller.execution.waiting import MAY_START, Waiting
@@ -150,7 +151,12 @@ class OperationResults:
         failed = has_failed(executed)
         if is_new_find:  # no start tells that it is back: a standby that Kubernetes has started, say
             result = replace(result, acted=True, reason=result.reason or "it runs there already")
-        self._recorder.emit_operation(result, failed=failed, target_rc=executed.target_rc)
+        self._recorder.emit_operation(
+            result,
+            failed=failed,
+            target_rc=executed.target_rc,
+            purpose=capabilities_of(self._cluster.agents, executed.agent).purpose,
+        )
         is_up = not failed and result.op.task != "stop"
         if was_degraded and is_up and not history.is_degraded(self._cluster_state.state(node), name):
             self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
@@ -222,10 +228,10 @@ class OperationResults:
         renamed, say. Taken for its own it would be used, while the other one is still to be stopped. Where
         that is to be done no more, as in maintenance, the new name takes its place."""
         agents = self._cluster.agents
-        if action.agent is None or not holds_disk(agents, action.agent, action.params):
+        if not holds_disk(agents, action):
             return result
         state = self._cluster_state.state(action.node)
-        other = holder(state, action.resource, action.params, agents)
+        other = find_other_holder(state, action, agents)
         if not other:
             return result
         is_left = other not in self._cluster.configured.primitives and runs_well(state, {other})

@@ -7,7 +7,7 @@ from functools import partial
 
 from hamgr.cib import history
 from hamgr.cib.history import Result
-from hamgr.cib.model import NodeState, Primitive, ResourceHistory
+from hamgr.cib.model import NodeState, Primitive, ResourceHistory, Started
 from hamgr.cluster.footprint import holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.controller.fencing.fences import Fences
@@ -56,8 +56,7 @@ class FenceResults:
         entry = next((entry for entry in state.resources if entry.id == resource), None)
         if entry is None:
             return state
-        params = {} if entry.started is None else entry.started.params
-        if not detached and holds_disk(self._cluster.agents, entry.agent, params):
+        if not detached and holds_disk(self._cluster.agents, entry.started or Started(entry.agent)):
             return state
         return self._record_stop(state, entry)
 

@@ -9,9 +9,10 @@ from typing import Any, Protocol
 
 from hamgr.cib import history
 from hamgr.cib.model import NodeState, Started
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.tree import Configured, values_of
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
@@ -43,8 +44,7 @@ class _Recorded:
             if entry.ops:  # else it is to be looked for
                 (found.expected if history.is_active(entry) else found.down).add((entry.id, state.name))
             if history.may_run(entry):
-                params = {} if entry.started is None else entry.started.params
-                found.homes.add((entry.id, params.get("namespace") or "default"))
+                found.homes.add((entry.id, holdings_of(entry.started).namespace))
         return found
 
 
@@ -121,8 +121,7 @@ class Auditor:
         return self._homes_of.of(
             (configured,),
             lambda: {
-                name: frozenset({values_of(primitive).get("namespace") or "default"})
-                for name, primitive in configured.primitives.items()
+                name: frozenset({holdings_of(primitive).namespace}) for name, primitive in configured.primitives.items()
             },
         )
 
@@ -152,7 +151,7 @@ class Auditor:
                     self._cluster_state.update(finding.node, partial(history.forget_resource, resource=entry))
             case Rule.RECORD:
                 agent = agent_of(able(self._cluster.agents, lambda can: can.ends_any_pod))
-                started = Started(agent, {"namespace": finding.namespace})
+                started = Started(agent, {agent.footprint.namespace: finding.namespace})
                 self._cluster_state.update(finding.node, lambda s: history.assume_running(s, finding.resource, started))
             case Rule.DELETE:
                 self._end_pod(finding.name, finding.namespace, finding.uid)

@@ -66,7 +66,7 @@ class EventRecorder:
         for key in deletes:
             self._journal.delete(key)
 
-    def emit_operation(self, result: OpResult, *, failed: bool, target_rc: int = 0) -> None:
+    def emit_operation(self, result: OpResult, *, failed: bool, target_rc: int = 0, purpose: str = "") -> None:
         """Tell what people want to know: whatever failed or changed something. Probes and quiet monitors are logged."""
         op = result.op
         degraded = result.rc in (Ocf.DEGRADED, Ocf.DEGRADED_PROMOTED)
@@ -85,7 +85,7 @@ class EventRecorder:
                 rc=int(result.rc),
                 took_ms=result.exec_ms,
                 **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
-                **_given(before_at=round(result.before_at, 3), has_all=result.has_all),
+                **_given(before_at=round(result.before_at, 3), has_all=result.has_all, purpose=purpose),
             )
         else:
             log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)

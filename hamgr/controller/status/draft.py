@@ -24,10 +24,10 @@ from hamgr.cib.model import Cib, Location, OpRecord, Ticket, TicketConstraint
 from hamgr.cib.scores import INFINITY
 from hamgr.clock import is_date
 from hamgr.cluster.bars import Bars, bar_id
-from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import Homes
 from hamgr.cluster.present import present
-from hamgr.cluster.tree import values_of
+from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.standby.parking import is_warm
 from hamgr.executor.ocf import rc_text, status_text
@@ -61,6 +61,7 @@ class Draft:
     cib: Cib | None
     now: int
     in_flight: Sequence[GraphAction]
+    agents: Agents
     bars: Bars
     homes: Homes
     cache: Cache | None
@@ -101,6 +102,7 @@ class Draft:
             id=rsc.id,
             kind=kinds.get(rsc.variant, "primitive"),
             agent=_agent(rsc),
+            purpose="" if rsc.primitive is None else capabilities_of(self.agents, rsc.primitive.agent).purpose,
             role=ROLE_NAMES[_role(rsc)],
             nodes=tuple(node.name for node in rsc.running_on),
             pending=pending.get(rsc.id, ""),
@@ -124,7 +126,7 @@ class Draft:
             unwatched = [node.name for node in rsc.running_on if rsc.maintenance or node.maintenance]
             if not unwatched or self.cache is None or rsc.primitive is None:
                 continue
-            if rsc.recorded.start_pending or MAKE_PODS.isdisjoint(values_of(rsc.primitive)):
+            if rsc.recorded.start_pending or not holdings_of(rsc.primitive).has_pod:
                 continue
             there = {node_of(pod) for pod in self._pods(rsc) if judge_pod(pod).state not in _SERVES_NOT}
             for node in (each for each in unwatched if each not in there):

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from hamgr.api.status import (
+    CLIENTS,
     CRITICAL,
     RESOURCE_DEGRADED,
     FailedAction,
@@ -26,7 +27,7 @@ from hamgr.controller.fencing.advice import about_unclean_node, only_on
 from hamgr.controller.status.causes import MEND, TRIED_AGAIN
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import Lasting
-from hamgr.controller.status.leaves import SERVICE, primitives
+from hamgr.controller.status.leaves import primitives
 from hamgr.controller.status.replica_health import of_replicas, unwatched_masters
 from hamgr.controller.status.resource_health import of_orphan, of_resource
 from hamgr.executor.ocf import Ocf
@@ -88,7 +89,7 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
 def _unwatched_services(doc: StatusDoc, node: str) -> str:
     """A Service for reads follows the replicas on all nodes, by a monitor that is on record on one."""
     has_sets = any(top.promotable for top in doc.resources)
-    names = [leaf.id for leaf in doc.leaves() if has_sets and leaf.agent == SERVICE and node in leaf.nodes]
+    names = [leaf.id for leaf in doc.leaves() if has_sets and leaf.purpose == CLIENTS and node in leaf.nodes]
     return f", the clients of {', '.join(names)} are sent to no other pod" if names else ""
 
 

@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from hamgr.api.status import (
+    REPLICA,
     ResourceStatus,
 )
 from hamgr.cib.instances import base_of
-
-SERVICE = "hamgr:service"
-REPLICATED = "hamgr:mariadb-replicated"
 
 
 def primitives(resource: ResourceStatus) -> Iterator[ResourceStatus]:
@@ -53,7 +51,7 @@ def instances_of(clone: ResourceStatus) -> list[list[ResourceStatus]]:
 
 def database_of(parts: list[ResourceStatus]) -> ResourceStatus:
     """The member of an instance that its role is about."""
-    return next((leaf for leaf in parts if leaf.agent == REPLICATED), parts[-1])
+    return next((leaf for leaf in parts if leaf.purpose == REPLICA), parts[-1])
 
 
 def runs_at_all(clone: ResourceStatus) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from hamgr.api.status import (
     CRITICAL,
+    REPLICA,
     STANDBY_WARMING,
     Finding,
     NodeStatus,
@@ -14,7 +15,7 @@ from hamgr.api.status import (
     some_of,
 )
 from hamgr.controller.status.lasting import Lasting
-from hamgr.controller.status.leaves import REPLICATED, has_promoted, is_down, primitives
+from hamgr.controller.status.leaves import has_promoted, is_down, primitives
 from hamgr.executor.sets import (
     ALONE,
     NOTE,
@@ -36,7 +37,7 @@ _MASTER_ALONE = "master-alone"
 
 def unwatched_masters(doc: StatusDoc, node: str = "") -> str:
     """What maintenance means for the masters on a node, or on any: only its monitor lets one go on alone."""
-    masters = (leaf for leaf in doc.leaves() if leaf.role == "Promoted" and leaf.agent == REPLICATED)
+    masters = (leaf for leaf in doc.leaves() if leaf.role == "Promoted" and leaf.purpose == REPLICA)
     names = [leaf.id for leaf in masters if not node or node in leaf.nodes]
     return f", and writes to {', '.join(names)} wait while no replica acknowledges" if names else ""
 
@@ -100,7 +101,7 @@ def _is_alone(top: ResourceStatus, leaf: ResourceStatus, node: NodeStatus) -> bo
 
 
 def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
-    places = [node for leaf in primitives(top) if leaf.agent == REPLICATED for node in leaf.nodes]
+    places = [node for leaf in primitives(top) if leaf.purpose == REPLICA for node in leaf.nodes]
     if len(places) > 1 and len(set(places)) == 1 and len(doc.nodes) > 1:
         text = (
             f"all instances of {top.id} that run are on {places[0]}: if that is lost, a failover has to bring a disk "
@@ -111,9 +112,9 @@ def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
 
 def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStatus, doc: StatusDoc) -> str:
     """Why writes wait, of a master whose monitor does not run and so cannot say it; empty: they do not."""
-    if master.agent != REPLICATED or not (node.maintenance or doc.maintenance):
+    if master.purpose != REPLICA or not (node.maintenance or doc.maintenance):
         return ""
-    others = [leaf for leaf in primitives(top) if leaf.agent == REPLICATED and leaf is not master]
+    others = [leaf for leaf in primitives(top) if leaf.purpose == REPLICA and leaf is not master]
     online = {each.name for each in doc.nodes if each.online}
     serves = any(not (is_down(leaf) or leaf.failed) and online.issuperset(leaf.nodes) for leaf in others)
     if serves or not others or node.attributes.get(f"{ALONE}{master.id}"):

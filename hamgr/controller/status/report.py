@@ -195,6 +195,7 @@ class Reporter:
             cib=cib,
             now=int(self._now()),
             in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
+            agents=self._cluster.agents,
             bars=self._cluster_state.bars,
             homes=self._cluster_state.homes,
             cache=self._cache,

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from hamgr.api.status import (
+    CLIENTS,
     CRITICAL,
     STANDBY_WARMING,
     Ban,
@@ -28,7 +29,7 @@ from hamgr.controller.status.causes import (
 )
 from hamgr.controller.status.insight import Insight
 from hamgr.controller.status.lasting import RECOVERY_S, Lasting
-from hamgr.controller.status.leaves import SERVICE, down_in, has_promoted, is_down, primitives, runs_at_all
+from hamgr.controller.status.leaves import down_in, has_promoted, is_down, primitives, runs_at_all
 from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.objects import pod_name
 
@@ -141,7 +142,7 @@ def _is_leaving(leaf: ResourceStatus, insight: Insight) -> bool:
 def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insight) -> str:
     """Where only Services are down: which disabled resource they go with; empty: none. Anything else that is down for
     want of a disabled resource may have been overlooked, and is critical."""
-    if any(leaf.agent != SERVICE for leaf in down):
+    if any(leaf.purpose != CLIENTS for leaf in down):
         return ""
     needed = {name for leaf in down if leaf.id in insight.accounts for name in needed_by(insight.accounts[leaf.id])}
     parts = ((top, part) for top in doc.resources for part in (top, *primitives(top)) if part.disabled)

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
-from hamgr.cluster.footprint import disks_of
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.graph import with_what_precedes, with_what_waits
 from hamgr.cluster.ties import in_line_with
 from hamgr.cluster.tree import Configured, tree, whole_of
@@ -130,8 +130,8 @@ def _tells_of(action: GraphAction) -> str:
 def _in_its_place(transition: Transition, stop: GraphAction, configured: Configured) -> set[int]:
     """The starts that would use the disk of what is being stopped, or count on it on its node."""
     bound = in_line_with(configured.cib, [base_of(stop.resource)])
-    disks = disks_of(stop.params)
+    disks = holdings_of(stop).disks
     starts = (action for action in transition.actions if action.kind == "rsc" and action.task == "start")
     return {
-        a.id for a in starts if disks & disks_of(a.params) or (a.node == stop.node and base_of(a.resource) in bound)
+        a.id for a in starts if disks & holdings_of(a).disks or (a.node == stop.node and base_of(a.resource) in bound)
     }

@@ -13,9 +13,10 @@ from dataclasses import replace
 
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.roles import PROMOTED, UNPROMOTED
+from hamgr.cluster.footprint import holds_disk
 from hamgr.cluster.graph import following, nearest, walkable, with_what_waits
 from hamgr.executor.sets import is_in_step
-from hamgr.planner.actions import ASIDES, is_disk_action, remove_actions
+from hamgr.planner.actions import ASIDES, remove_actions
 from hamgr.planner.draft import Draft
 from hamgr.planner.placement.node_bans import runs_well
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
@@ -42,7 +43,7 @@ def _may_outlast(draft: Draft, stop: GraphAction, promoted: Collection[str]) -> 
     """Whether an instance may run during these promotions: it is a disk, or can hand over as in a switchover."""
     if stop.resource not in draft.configured.primitives:
         return False
-    if is_disk_action(stop, draft.snapshot.agents):
+    if holds_disk(draft.snapshot.agents, stop):
         return True
     successors = [name for name in promoted if base_of(name) == base_of(stop.resource)]
     return draft.plan.records.is_sound(stop) and all(_is_healthy(draft, name) for name in (stop.resource, *successors))

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState
-from hamgr.cluster.footprint import Disks, uses_of
+from hamgr.cluster.footprint import Disks, holdings_of
 from hamgr.cluster.graph import with_what_waits
 from hamgr.cluster.ties import bound_to, in_line_with
 from hamgr.cluster.tree import Configured
@@ -51,7 +51,7 @@ class Busy:
             return resource in self.serving
         if action.task == "notify" and action.meta.get("notify_operation") == "start":
             return resource in {base_of(instance) for instance in self.instances}
-        return action.task == "start" and bool(self.disks & uses_of(action.params))
+        return action.task == "start" and bool(self.disks & holdings_of(action).exclusive)
 
 
 def find_busy(
@@ -83,7 +83,7 @@ def find_busy(
     orphans = (entry.started for entry in entries if entry.id not in configured.primitives)
     former = {base_of(each.group) for each in orphans if each is not None and each.group}
     concerned |= bound_to(configured.cib, former) if former else set()
-    disks = frozenset(disk for each in started for disk in uses_of(each.params))
+    disks = frozenset(disk for each in started for disk in holdings_of(each).exclusive)
     return Busy(adding, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
 
 

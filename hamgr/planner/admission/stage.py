@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from hamgr.api.status import some_of
-from hamgr.planner.actions import is_disk_action, is_probe
+from hamgr.cluster.footprint import holds_disk
+from hamgr.planner.actions import is_probe
 from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monitors_early
 from hamgr.planner.admission.cancellation import find_cancelled_starts
 from hamgr.planner.admission.probes import defer_until_probed
@@ -52,7 +53,7 @@ def cancel_superseded_starts(draft: Draft) -> None:
 def wait_for_probes(draft: Draft) -> None:
     plan = draft.plan
     probes = filter(is_probe, plan.runnable.actions)
-    disks = {action.entry for action in probes if is_disk_action(action, draft.snapshot.agents)}
+    disks = {action.entry for action in probes if holds_disk(draft.snapshot.agents, action)}
     reachable = (state for state in plan.records.member_states if plan.records.is_up(state.name))
     runnable = defer_until_probed(plan.runnable, find_tied_to_unprobed(reachable, draft.configured, disks))
     if narrow(plan, runnable, "probe-first", "probes must first show where it runs"):

@@ -16,7 +16,7 @@ from hamgr.cib import history
 from hamgr.cib.digest import digest
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState, ResourceHistory
-from hamgr.cluster.footprint import MAKE_PODS, disks_of, uses_of
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import Configured
 from hamgr.planner.actions import is_probe
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -74,7 +74,7 @@ def _has_changed(action: GraphAction, entry: ResourceHistory, configured: Contai
 
 
 def _has_pod(entry: ResourceHistory) -> bool:
-    return entry.started is not None and bool(entry.started.params.keys() & MAKE_PODS) and history.is_active(entry)
+    return holdings_of(entry.started).has_pod and history.is_active(entry)
 
 
 def _before_promotions(transition: Transition, configured: Container[str]) -> Iterator[tuple[int, int]]:
@@ -98,11 +98,11 @@ def _before_starts(
 
     A pod whose template is elsewhere does not say which disks it uses; that it is of the same group says enough.
     """
-    starts = [(action, uses_of(action.params)) for action in transition.actions if action.task == "start"]
+    starts = [(action, holdings_of(action).exclusive) for action in transition.actions if action.task == "start"]
     for stop, entry in stops:
         if (started := entry.started) is None:
             continue
-        uses = uses_of(started.params)
+        uses = holdings_of(started).exclusive
         for start, wanted in starts:
             together = started.group and groups.get(start.resource) == started.group and started.agent == start.agent
             if start.resource != stop.resource and (together or uses & wanted):
@@ -119,7 +119,7 @@ def _before_probes(
         if (started := entry.started) is None or _has_pod(entry):
             continue
         same = (each for each in probes if (each.node, each.agent) == (stop.node, started.agent))
-        yield from ((stop.id, each.id) for each in same if disks_of(each.params) & disks_of(started.params))
+        yield from ((stop.id, each.id) for each in same if holdings_of(each).disks & holdings_of(started).disks)
 
 
 def _within_groups(

@@ -7,16 +7,16 @@ resource a moment ago, that resource is blocked instead. A node that is lost is 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 
 from hamgr.backoff import doubled
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState, OpRecord, ResourceHistory
-from hamgr.cluster.footprint import MAKE_PODS, uses_of
+from hamgr.cluster.footprint import Holdings, holdings_of
 from hamgr.cluster.node_rules import NO_FENCE, NodeRule
 from hamgr.cluster.ties import in_line_with
-from hamgr.cluster.tree import Configured, values_of
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
 from hamgr.fencer.level_table import LEVELS
@@ -86,17 +86,15 @@ def powers_off(fencing: FencingConfig, node: str) -> bool:
 
 def _ends_with_disks(entry: ResourceHistory, state: NodeState, configured: Configured, agents: Agents) -> bool:
     """Whether an instance uses a disk, or is the pod or the Service of something on the node that does."""
-    params = _get_params(entry, configured)
-    if uses_of(params):
-        return True
-    if not (params.keys() & MAKE_PODS or capabilities_of(agents, entry.agent).runs_nothing):
+    held = _get_holdings(entry, configured)
+    if held.exclusive:
+        return not held.outlives_disks
+    if not (held.has_pod or capabilities_of(agents, entry.agent).runs_nothing):
         return False
     tied = in_line_with(configured.cib, [base_of(entry.id)])
     others = (other for other in state.resources if base_of(other.id) in tied and history.is_active(other))
-    return any(uses_of(_get_params(other, configured)) for other in others)
+    return any(_get_holdings(other, configured).exclusive for other in others)
 
 
-def _get_params(entry: ResourceHistory, configured: Configured) -> Mapping[str, str]:
-    if entry.started is not None:
-        return entry.started.params
-    return values_of(configured.primitives[entry.id]) if entry.id in configured.primitives else {}
+def _get_holdings(entry: ResourceHistory, configured: Configured) -> Holdings:
+    return holdings_of(entry.started or configured.primitives.get(entry.id))

@@ -19,6 +19,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Location, NodeState, OpRecord, Primitive, Resource, ResourceHistory
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.node_rules import (
     ABSENT,
     BEING_FENCED,
@@ -34,7 +35,7 @@ from hamgr.cluster.node_rules import (
     NodeRule,
 )
 from hamgr.cluster.templates import spec_in
-from hamgr.cluster.tree import is_unique, primitives, tree, values_of
+from hamgr.cluster.tree import is_unique, primitives, tree
 from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
 from hamgr.kube.objects import listed_in
@@ -146,15 +147,9 @@ def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
     nothing, which costs no more than a place on a tainted node."""
     found = {}
     for primitive in (leaf for top in cib.resources for leaf in _leaves(top)):
-        if made_of := _pod_sources(primitive):
-            found[primitive.id] = _written_tolerations(made_of.get("template", ""))
+        if (held := holdings_of(primitive)).has_pod:
+            found[primitive.id] = _written_tolerations(held.template)
     return found
-
-
-def _pod_sources(primitive: Primitive) -> dict[str, str]:
-    """The parameters that its pod is made from; empty: it makes none."""
-    params = values_of(primitive)
-    return {name: params[name] for name in ("template", "template_from", "image") if params.get(name)}
 
 
 def _written_tolerations(template: str) -> tuple[Any, ...]:
@@ -233,7 +228,7 @@ def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primiti
         return False
     if rule.code not in (*_KEPT_OFF, NO_KUBELET):
         return True
-    pods = {leaf.id for leaf in leaves if _pod_sources(leaf)}
+    pods = {leaf.id for leaf in leaves if holdings_of(leaf).has_pod}
     entries = [entry for entry in state.resources if entry.id in pods or base_of(entry.id) in pods]
     if not entries or any(history.may_run(entry) for entry in entries):  # what was forgotten may serve
         return True

@@ -13,7 +13,7 @@ from functools import reduce
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Colocation, Expression, Location, NodeState, Rule
-from hamgr.cluster.footprint import MAKE_PODS
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.ties import bound_to, in_line_with, needing
 from hamgr.scheduler import schedule
 from hamgr.scheduler.simulator import execute
@@ -75,7 +75,7 @@ def _costly(cib: Cib, resources: Collection[str], transition: Transition, now: i
     (stops, starts), (plain_stops, plain_starts) = map(_stopped_and_started, (transition, plain))
     names = set(map(base_of, resources))
     down = ((stops - plain_stops) | (plain_starts - (plain_stops - stops))) - starts
-    pods = {base_of(action.resource) for action in transition.actions if action.params.keys() & MAKE_PODS}
+    pods = {base_of(action.resource) for action in transition.actions if holdings_of(action).has_pod}
     going_along = needing(cib, names) | (in_line_with(cib, names) - pods)  # a disk that is in no group, say
     harmed = set(map(base_of, down)) | (set(map(base_of, stops - plain_stops)) - going_along)
     tied = bound_to(cib, harmed) & names

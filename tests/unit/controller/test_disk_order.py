@@ -9,7 +9,7 @@ import yaml
 from fixtures.leader_world import World
 
 from hamgr.cib import history
-from hamgr.cluster.footprint import disks_of
+from hamgr.cluster.footprint import Holdings
 from hamgr.executor.agent import ALSO_STOPPED, STILL_CONFIGURED
 
 WITH_CLAIM = {
@@ -225,7 +225,7 @@ def test_the_members_of_a_former_group_are_stopped_in_reverse_order(looked_again
 
 
 def test_disks_are_read_from_whatever_parameters_there_are() -> None:
-    assert disks_of({}) == frozenset()
-    assert disks_of({"claim": "a", "namespace": "shop"}) == {("shop", "a")}
-    assert disks_of({"template": yaml.safe_dump(WITH_CLAIM)}) == {("default", "data")}
-    assert disks_of({"template": "{persistentVolumeClaim: ["}) == frozenset()
+    assert Holdings().disks == frozenset()
+    assert Holdings("shop", claim="a").disks == {("shop", "a")}
+    assert Holdings(template=yaml.safe_dump(WITH_CLAIM)).disks == {("default", "data")}
+    assert Holdings(template="{persistentVolumeClaim: [").disks == frozenset()

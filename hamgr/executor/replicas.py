@@ -1,0 +1,48 @@
+"""The state of a replica as a type, and its translation to and from node attributes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+
+STATE = "state-"
+REPLICA_STATE = "replica-state-"
+
+
+class ReplicaState(StrEnum):
+    SYNCED = "synced"
+    LAGGING = "lagging"  # it follows, and catches up by itself
+    SEEDING = "seeding"  # it is getting a copy of the data
+    DIVERGED = "diverged"  # its data differ from the primary's: only a reseed helps
+    BROKEN = "broken"  # replication has stopped at an error
+    UNKNOWN = "unknown"
+
+
+_RELEASED_PREFIXES = {"kept out": ReplicaState.DIVERGED, "replication stopped": ReplicaState.BROKEN}
+"""Agents written for hamgr 0.1.0 report these states only by the first words of their text."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaStatus:
+    """`state` is for decisions, `text` for people."""
+
+    state: ReplicaState
+    text: str = ""
+
+    def to_attributes(self, instance: str) -> dict[str, str | None]:
+        """Return attributes for an `ActionResult`. A synced replica has none."""
+        if self.state is ReplicaState.SYNCED:
+            return {f"{STATE}{instance}": None, f"{REPLICA_STATE}{instance}": None}
+        return {f"{STATE}{instance}": self.text or self.state.value, f"{REPLICA_STATE}{instance}": self.state.value}
+
+    @classmethod
+    def from_attributes(cls, instance: str, attributes: Mapping[str, str]) -> ReplicaStatus:
+        """Read the attributes of the instance's node."""
+        text, reported = attributes.get(f"{STATE}{instance}", ""), attributes.get(f"{REPLICA_STATE}{instance}", "")
+        if not text:
+            return cls(ReplicaState.SYNCED)
+        if reported in tuple(ReplicaState):
+            return cls(ReplicaState(reported), text)
+        implied = (state for prefix, state in _RELEASED_PREFIXES.items() if text.startswith(prefix))
+        return cls(next(implied, ReplicaState.UNKNOWN), text)
