@@ -9,9 +9,9 @@ It counts for a start: what is active on a node stays there when labels change, 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from hamgr.cib.model import Cib, Location
-from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.tree import primitives
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import wait
+from dataclasses import replace
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Clone, Primitive
-from hamgr.cib.records import replace
 from hamgr.cluster.overrides import Order, Overrides, Signature
 from hamgr.cluster.present import unmanaged
 from hamgr.cluster.tree import tree

@@ -8,12 +8,12 @@ longer than failure-timeout would be begun again for ever. For the instances of 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
+from dataclasses import replace
 
 from hamgr.cib.digest import restart_digest
 from hamgr.cib.history import is_active
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Colocation, Location, NodeState, Order
-from hamgr.cib.records import replace
 from hamgr.cluster.ties import bound_to, needed_by
 from hamgr.cluster.tree import tree
 from hamgr.planner.admission.running import find_failed

@@ -7,12 +7,12 @@ is asked what it would still do if these instances could not run at all. Pure: t
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from dataclasses import replace
 from itertools import product
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Location
-from hamgr.cib.records import replace
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.graph import walkable, with_what_waits
 from hamgr.cluster.ties import ordered_after

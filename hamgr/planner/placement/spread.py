@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 
 from hamgr.cib import history
@@ -17,7 +18,6 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.directives import SpreadReplicas, SuspendConstraint
 from hamgr.cib.instances import PLACEHOLDER, base_of, number_of
 from hamgr.cib.model import Cib, Clone, Colocation, Location, Node, Primitive, Resource, ResourceHistory
-from hamgr.cib.records import replace
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.node_rules import CLOSED, NodeRule

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from hamgr.cib import history
@@ -16,7 +16,6 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.directives import DeferRestart, Directive, ForbidPromotion
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState
-from hamgr.cib.records import replace
 from hamgr.cluster.present import unmanaged
 from hamgr.cluster.ties import with_master_of
 from hamgr.cluster.tree import Configured, attributes_of

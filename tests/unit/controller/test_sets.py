@@ -6,6 +6,7 @@ import dataclasses
 import json
 from collections.abc import Callable
 from concurrent.futures import Future
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -21,7 +22,6 @@ from hamgr.api import requests as api
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, Location, NodeState
-from hamgr.cib.records import replace
 from hamgr.cib.roles import role_of
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.fence_targets import PodTarget
