@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 from hamgr.cib.instances import base_of
 from hamgr.planner.draft import Draft
-from hamgr.planner.replication import primary, rolling
+from hamgr.planner.replication import primary, role_partners, rolling
 
 RULES: tuple[Callable[[Draft], None], ...] = (
+    role_partners.move_partners_to_a_replica,
     primary.keep_primary_off_failed_nodes,
     rolling.restart_one_at_a_time,
     primary.keep_primary_without_successor,

@@ -99,6 +99,15 @@ def test_downtime_estimate_survives_a_reload():
     assert read_as_command(world).usual_ms()["a"] == 9400
 
 
+@pytest.mark.parametrize("more", [(), ("room",), ("location: {resource: app, node: n2, score: 5000}",)])
+def test_partner_of_the_role_leaves_a_node_where_all_instances_have_failed(more):
+    day = settled("pair", "app", "colocation: {resource: a, role: Promoted, with: app}", "threshold 1", *more)
+    for _ in range(2):
+        day.sick.add(*day.masters())
+        day.rest()
+    assert [node for _, node in day.masters()] == day.where("app") == day.where("svc") != []
+
+
 def plan_without_edges(snapshot, monkeypatch):
     def drop_edges(draft):
         draft.plan.runnable = replace(draft.plan.runnable, edges=())

@@ -1,0 +1,62 @@
+"""Moves the resource that a set's role must be with, when no instance of the set can go to it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from hamgr.cib import history
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Clone, Colocation, Location
+from hamgr.cib.scores import INFINITY
+from hamgr.cluster.tree import tree, whole_of
+from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.planner.actions import has_task
+from hamgr.planner.draft import Draft
+from hamgr.scheduler.transition import Transition
+
+_PULL = INFINITY // 10  # above preferences and stickiness, below an operator's move
+
+
+def move_partners_to_a_replica(draft: Draft) -> None:
+    """The scheduler places the partner first, and would leave the set without a primary."""
+    sets = {clone: name for name, clone in draft.configured.clones.items() if draft.configured.unique[name]}
+    colocations = (one for one in draft.plan.cib.constraints if isinstance(one, Colocation) and one.score >= INFINITY)
+    for need in (one for one in colocations if one.rsc in sets and one.rsc_role == PROMOTED):
+        partner = whole_of(draft.plan.cib, need.with_rsc)
+        peers = [peer for member in draft.configured.companions(sets[need.rsc]) for peer in draft.get_peers(member)]
+        if partner is None or isinstance(partner, Clone) or _has_primary(draft.plan.transition, peers):
+            continue
+        targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
+        if targets and targets.isdisjoint(_find_next_nodes(draft, {sets[need.rsc]})):
+            _try_replicas(draft, partner.id, peers)
+
+
+def _try_replicas(draft: Draft, partner: str, peers: Sequence[Peer]) -> None:
+    plan = draft.plan
+    for peer in sorted((peer for peer in peers if peer.score > 0 and not peer.lost), key=lambda peer: -peer.score):
+        pull = Location(f"role-partner-{partner}-on-{peer.node}", partner, node=peer.node, score=_PULL)
+        cib = replace(plan.cib, constraints=(*plan.cib.constraints, pull))
+        transition = draft.schedule(cib)
+        if _has_primary(transition, peers) and _find_stopped(transition) <= _find_stopped(plan.transition):
+            plan.cib, plan.transition = cib, transition
+            return
+
+
+def _has_primary(transition: Transition, peers: Sequence[Peer]) -> bool:
+    """Whether the set has a primary after the transition."""
+    primaries = [peer for peer in peers if peer.role == PROMOTED and peer.score > 0 and not peer.lost]
+    return has_task(transition, "promote", peers) or (bool(primaries) and not has_task(transition, "demote", primaries))
+
+
+def _find_next_nodes(draft: Draft, primitives: Collection[str]) -> set[str]:
+    """Return the nodes where these run after the planned transition."""
+    own = [action for action in draft.plan.transition.actions if base_of(action.resource) in primitives]
+    entries = ((entry, state.name) for state in draft.plan.records.member_states for entry in state.resources)
+    running = {(e.id, node) for e, node in entries if base_of(e.id) in primitives and history.is_active(e)}
+    running -= {(action.entry, action.node) for action in own if action.task == "stop"}
+    return {node for _, node in running} | {action.node for action in own if action.task == "start" and action.node}
+
+
+def _find_stopped(transition: Transition) -> set[str]:
+    return {line.resource for line in transition.summary if line.action == "stop"}
