@@ -27,7 +27,7 @@ def from_file(path: str) -> tuple[Cib, ClusterFile | None]:
 
     A cluster file records no state: its nodes are taken to be online, with nothing running yet.
     """
-    if path.endswith((".yaml", ".yml")):
+    if path.lower().endswith((".yaml", ".yml")):
         from pathlib import Path
 
         from hamgr.cli.cluster_file import read_cluster_file
