@@ -64,6 +64,7 @@ class Incident:
     data_certain: bool
     over: bool
     unwatched: bool = False
+    unmeasured: bool = False  # its events were written by a release that recorded no outages
 
     @property
     def took_s(self) -> float:

@@ -81,6 +81,17 @@ class _Story:
         return any(noted.event.data.get("maintenance") for noted in self.lost.values())
 
     @property
+    def lacks_details(self) -> bool:
+        """The first release recorded decisions only as text, which gives no outage."""
+        return any("action" not in noted.event.data for noted in self.of("decision"))
+
+    @property
+    def drill(self) -> _Noted | None:
+        """The request for a drill, if it preceded every fault."""
+        first = next((one for one in self.noted if _is_drill(one.event) or _is_fault(one.event)), None)
+        return first if first and _is_drill(first.event) else None
+
+    @property
     def decisions(self) -> list[Decision]:
         return [_decision(noted.event) for noted in self.of("decision")]
 
@@ -125,7 +136,7 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
         struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
         ordered = _is_order(event) and not busy and stories and _has_ended(stories[-1])
-        if another or struck or ordered or (not busy and at - last > _REST_S):
+        if another or struck or ordered or (_is_drill(event) and not busy) or (not busy and at - last > _REST_S):
             stories.append(_Story())
         stories[-1].noted.append(_Noted(number, at, event))
         busy = event.code in ("transition", "fencing_held") or (busy and event.code != "transition_ended")
@@ -165,6 +176,10 @@ def _is_ailing(event: Event) -> bool:
 def _is_order(event: Event) -> bool:
     """A cluster file that is applied is one, too."""
     return event.code == "order" or (event.code == "transition" and CONFIGURED in event.text)
+
+
+def _is_drill(event: Event) -> bool:
+    return event.code == "order" and event.data.get("kind") == "drill"
 
 
 def _is_fault(event: Event) -> bool:
@@ -235,6 +250,8 @@ def _told(story: _Story, first: _Noted) -> Incident:
     orders = [] if _is_fault(first.event) else [noted.at for noted in story.of("order") if noted.at <= first.at]
     heard = [noted.event.data.get("heard_at", noted.at) for noted in story.lost.values()]
     began = min([first.at, *orders[-1:], *heard, *(seconds(outage.since) for outage in outages)])
+    if story.drill:
+        began = story.drill.at
     steps = sorted(step for step in _steps(story) if step.at >= began - 0.001)
     data, certain = _data(story, outages)
     nodes = (noted.event.node for noted in (*story.ailing, *story.failures))
@@ -244,7 +261,7 @@ def _told(story: _Story, first: _Noted) -> Incident:
         began=text_of(began),
         ended=text_of(steps[-1].at if steps else first.at),
         cause=_cause(story, first),
-        ordered=not (story.is_unasked or story.failures),
+        ordered=bool(story.drill) or not (story.is_unasked or story.failures),
         nodes=tuple(dict.fromkeys([*story.lost, *filter(None, nodes)])),
         outages=outages,
         steps=tuple(Step(text_of(s.at), round(s.at - began, 3), s.kind, s.text, s.who) for s in steps),
@@ -252,10 +269,13 @@ def _told(story: _Story, first: _Noted) -> Incident:
         data_certain=certain,
         over=not pending and all(outage.until or outage.meant for outage in outages),
         unwatched=story.is_unwatched,
+        unmeasured=story.lacks_details,
     )
 
 
 def _cause(story: _Story, first: _Noted) -> str:
+    if story.drill:
+        return story.drill.event.text
     if story.lost:
         return f"{'nodes' if len(story.lost) > 1 else 'node'} {' and '.join(story.lost)} fell silent"
     if faults := [*story.ailing, *(noted for noted in story.failures if noted.task == "monitor")]:
@@ -310,6 +330,8 @@ def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | No
     if not known and all(decision["action"] == "demote" for decision in interrupted):
         return None  # it has refused, or was not asked yet
     since, by, served = min(known, default=(story.noted[0].at, "this began", False))
+    if (drill := story.drill) and since < drill.at:
+        since, by, served = drill.at, "the drill began", True
     latest = {decision["resource"]: decision for decision in story.decisions}  # renamed ones are stopped by themselves
     last = [one for one in {one["resource"]: one for one in decisions}.values() if latest[one["resource"]].get("dest")]
     if copies:

@@ -83,14 +83,21 @@ def _size(before: Revision | None, after: Revision) -> str:
 
 
 @config.command()
-@_FILE
+@click.argument("other", required=False, metavar="[FILE|REVISION]", type=click.Path(path_type=Path, readable=False))
+@click.option("-f", "--file", type=click.Path(path_type=Path, readable=False), help="The cluster file; - is stdin.")
 @output_option()
 @click.pass_context
-def diff(ctx: click.Context, /, file: Path, output: str) -> int:
-    """Show how FILE differs from the cluster file in force, and what applying it would do now. Changes nothing."""
+def diff(ctx: click.Context, /, other: Path | None, file: Path | None, output: str) -> int:
+    """Compare a file or a revision with the current cluster file, and show what applying it would do."""
+    path = file or other
+    if path is None or (file and other):
+        ctx.fail("name one file or one revision")
     store = open_store(target(ctx))
     try:
-        change = Change(Change.of(read_text(file), "").text, name_of(file))  # a stale one may be compared
+        if not file and str(path).isdecimal() and not path.exists():
+            change = Change(revision(store, int(str(path))).text, f"revision {path}")
+        else:
+            change = Change(Change.of(read_text(path), "").text, name_of(path))  # a stale one may be compared
         found = preview(store, change)
         place = owner(store)
     finally:

@@ -158,7 +158,9 @@ def test_rights_that_are_taken_away_hold_up_a_move_and_cost_no_node(live):
     binding = live.request("get", f"{bindings}/hamgrd")
     with live.writing("without-rights"):
         live.request("delete", f"{bindings}/hamgrd")
-        assert live.hamgr("standby", host).returncode == 0
+        refused = live.hamgr("standby", host)
+        assert (refused.returncode, "forbidden" in refused.stderr) == (69, True)
+        assert live.hamgr("standby", host, "--anyway").returncode == 0
         live.wait(lambda: any(each.code == "held-up" and "forbidden" in each.text for each in live.status().findings))
         assert live.host() == host
         live.request("post", bindings, binding | {"metadata": {"name": "hamgrd"}})

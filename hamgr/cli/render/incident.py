@@ -76,6 +76,8 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
     outages = [told_outage(one, zone) for one in incident.outages]
     if incident.unwatched:
         outages.append("not known of what was in maintenance: nothing is monitored or recovered then")
+    if incident.unmeasured:
+        outages.append("unknown: the hamgr of that time did not record outages")
     yield "outage", outages or ["none: nothing that served was interrupted"]
     if parts := phases(incident):
         took: dict[str, float] = {}
@@ -102,7 +104,7 @@ def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None) -> st
 def outage_in_short(incident: Incident) -> str:
     """The longest outage, as a word or two."""
     if not incident.outages:
-        return "not known" if incident.unwatched else "none"
+        return "not known" if incident.unwatched or incident.unmeasured else "none"
     if not incident.over:
         return "not over"
     took = [outage.took_s for outage in incident.outages if outage.took_s is not None]
