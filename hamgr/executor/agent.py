@@ -59,6 +59,8 @@ RAN_HERE = "ran_here"  # in the meta of a probe: it ran on this node until its h
 PARKED_MAY_STAY = "parked_may_stay"  # in a stop's meta: names of pods, separated by spaces
 STILL_CONFIGURED = "still_configured"
 """In the meta of the stop of what has left the cluster file: the instances on its node that have not, the same way."""
+PREVIEW = "hamgr_preview"
+"""In the meta of `check-start`: the resource is not configured yet, so its workload may still run its own pod."""
 ALSO_STOPPED = "also_stopped"
 """In the meta of the stop of what runs nothing itself: the instances that are about to be stopped on its node."""
 
