@@ -132,6 +132,7 @@ PRIMITIVE = _table(
     Option("is-managed", BOOLEAN, "true", SCHEDULER, "Whether it is started and stopped; else it is only watched."),
     Option("maintenance", BOOLEAN, "false", SCHEDULER, "Whether it is left as it is, unwatched."),
     Option("migration-threshold", SCORE, "5", SCHEDULER, "After how many failures on a node it has to leave it. Pacemaker's default: INFINITY."),
+    Option("move-on-cordon", BOOLEAN, "false", LOOP, "Whether a resource or group moves off a cordoned node if another node can run it. Not a Pacemaker option."),
     Option("multiple-active", "block|stop_only|stop_start|stop_unexpected", "stop_start", SCHEDULER, "What is done when it is active on more than one node."),
     Option("priority", SCORE, "0", SCHEDULER, "Resources of higher priority are kept when not all can run; `priority-fencing-delay` goes by it as well."),
     Option("remote-addr", TEXT, "", SCHEDULER, "A guest node's address.", why_not=_NO_REMOTE),

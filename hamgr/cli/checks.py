@@ -48,6 +48,8 @@ def require_name(cluster_file: ClusterFile, store: Store) -> None:
 
 def removed_in_use(cluster_file: ClusterFile, status: object) -> list[str]:
     """Nodes on which something runs by the leader's last word, and which the file does not name."""
+    if cluster_file.node_selector is not None:
+        return []  # the status has no labels; the preview shows what moves
     try:
         known = StatusDoc.from_value(status).nodes
     except ValueError:

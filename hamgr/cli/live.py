@@ -25,6 +25,7 @@ from hamgr.cluster.state import STATE, ClusterState, recorded
 from hamgr.cluster.tree import Configured, primitives, tree
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import pod_name
+from hamgr.planner.node_set import select_nodes
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.preview import Foresight, foresee, obstacle, parts, places
 from hamgr.planner.published import infer_activity, read_activity
@@ -68,7 +69,7 @@ class Live:
     def foresee(self, cluster_file: ClusterFile | None = None, overrides: Overrides | None = None) -> Foresight:
         """What would happen with another cluster file or other overrides; without either, what happens now."""
         snapshot = self.snapshot.with_overrides(overrides or self.overrides)
-        return foresee(snapshot if cluster_file is None else snapshot.with_configuration(cluster_file.to_live_cib()))
+        return foresee(snapshot if cluster_file is None else snapshot.with_file(cluster_file))
 
     def obstacle(self, resource: str, node: str, overrides: Overrides) -> str:
         """Why a resource would not be on a node with these overrides; empty: it would be."""
@@ -156,4 +157,5 @@ def read_live(store: Store) -> Live:
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
     state = recorded(snapshot)
     activity = read_activity(store, state.records)
+    cluster_file = select_nodes(cluster_file, state.records, activity.inventory)
     return Live(applied.value, cluster_file, state, dc, int(time.time()), last_status(store), activity)

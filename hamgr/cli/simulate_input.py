@@ -32,7 +32,7 @@ def from_file(path: str) -> tuple[Cib, ClusterFile | None]:
 
         from hamgr.cli.cluster_file import read_cluster_file
 
-        file = read_cluster_file(Path(path))[0]
+        file = read_cluster_file(Path(path))[0].with_example_nodes()
         return all_up(file.to_cib()), file
     try:
         return load_xml(path if path != "-" else "/dev/stdin"), None

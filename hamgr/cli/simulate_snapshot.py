@@ -28,7 +28,7 @@ def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFi
     if not with_file:
         return live.snapshot, live.cluster_file
     file = read_cluster_file(Path(with_file))[0]
-    return live.snapshot.with_configuration(file.to_live_cib()), file
+    return live.snapshot.with_file(file), file
 
 
 def read_snapshot_file(path: str) -> Snapshot:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -15,6 +15,7 @@ from hamgr.clusterfile.complaints import validated
 from hamgr.clusterfile.dump import dump_section
 from hamgr.clusterfile.fencing import Fencing, with_timeout
 from hamgr.clusterfile.schema import ClusterSection
+from hamgr.clusterfile.selector import NodeSelector
 from hamgr.clusterfile.source import ConfigError, Path, Problem, Source, read_yaml
 from hamgr.clusterfile.unused import unused_options
 from hamgr.clusterfile.values import Known
@@ -28,6 +29,21 @@ class ClusterFile:
 
     section: ClusterSection
     agents: Mapping[str, AgentSpec] = field(default_factory=dict)
+    selected: tuple[str, ...] = ()  # the current nodes of a file that lists none
+
+    @property
+    def node_selector(self) -> NodeSelector | None:
+        """None if the file lists its nodes."""
+        return self.section.nodes if isinstance(self.section.nodes, NodeSelector) else None
+
+    def with_nodes(self, names: Iterable[str]) -> ClusterFile:
+        """Return the file with these nodes selected. A list in the file takes precedence."""
+        selected = tuple(sorted(names))
+        return self if selected == self.selected else replace(self, selected=selected)
+
+    def with_example_nodes(self) -> ClusterFile:
+        """Return the file with three nodes if it has none, for checks and simulations without a cluster."""
+        return self.with_nodes(self.selected or ("n1", "n2", "n3"))
 
     @property
     def cluster(self) -> str:
@@ -57,7 +73,7 @@ class ClusterFile:
 
     def to_cib(self) -> model.Cib:
         """The configuration as the scheduler's model, hamgr's defaults filled in, without recorded state."""
-        return build_cib(self.section, self.agents)
+        return build_cib(self.section, self.agents, self.selected)
 
     def to_live_cib(self) -> model.Cib:
         """The configuration as a running cluster schedules it: `bundles` are left out."""
@@ -83,7 +99,7 @@ def load_yaml(
     """
     source = read_yaml(text, filename)
     if not isinstance(source.value, dict):
-        source.complain((), "a cluster file is a mapping with at least the keys cluster and nodes")
+        source.complain((), "a cluster file is a mapping with at least the key cluster")
         raise ConfigError(source.problems)
     known = dataclasses.replace(_collect(source), agents=agents, fence_levels=fence_levels)
     return ClusterFile(validated(source, ClusterSection, known), agents or {})
@@ -105,7 +121,7 @@ def _collect(source: Source) -> Known:
     _unique_ids(source, tuple(_alert_ids(source.value)))
     return Known(
         resources=(ids - tags) | {FENCING_ID},
-        nodes=_unique_ids(source, tuple(_node_names(source.value))),
+        nodes=_unique_ids(source, tuple(_node_names(source.value))) or None,
         tags=tags,
         devices=devices,
     )

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, BeforeValidator, Field
+from pydantic import AfterValidator, BeforeValidator, Discriminator, Field, Tag
 
 from hamgr.clusterfile.alerts import Alerts
 from hamgr.clusterfile.constraints import ConstraintEntry
 from hamgr.clusterfile.fencing import Fencing
 from hamgr.clusterfile.options import CLONE_META, CLUSTER_OPTIONS
 from hamgr.clusterfile.resources import OperationDefaults, ResourceEntry
+from hamgr.clusterfile.selector import NodeSelector
 from hamgr.clusterfile.values import DnsLabel, DnsName, Id, Section, TaggedRef, Utilization, ValueSets, checked_names
 
 ClusterOptions = Annotated[ValueSets, AfterValidator(checked_names(CLUSTER_OPTIONS, "cluster option"))]
@@ -32,6 +33,13 @@ def _node_entry(value: Any) -> Any:
     return {"name": value} if isinstance(value, str) else value
 
 
+Nodes = Annotated[
+    Annotated[tuple[Annotated[NodeEntry, BeforeValidator(_node_entry)], ...], Field(min_length=1), Tag("listed")]
+    | Annotated[NodeSelector, Tag("selected")],
+    Discriminator(lambda value: "selected" if isinstance(value, dict | NodeSelector) else "listed"),
+]
+
+
 class Defaults(Section):
     """Meta-attributes and properties for everything that does not set its own."""
 
@@ -45,10 +53,7 @@ class ClusterSection(Section):
     cluster: DnsLabel
     namespace: DnsLabel = "default"
     options: ClusterOptions = ()
-    nodes: Annotated[
-        tuple[Annotated[NodeEntry, BeforeValidator(_node_entry)], ...],
-        Field(min_length=1),
-    ]
+    nodes: Nodes = NodeSelector()
     fencing: Fencing = Field(default_factory=Fencing)
     defaults: Defaults = Field(default_factory=Defaults)
     resources: tuple[ResourceEntry, ...] = ()

@@ -45,7 +45,7 @@ class Known:
     None: not known, so not checked."""
 
     resources: frozenset[str] = frozenset()
-    nodes: frozenset[str] = frozenset()
+    nodes: frozenset[str] | None = frozenset()
     tags: frozenset[str] = frozenset()
     devices: frozenset[str] = frozenset()
     agents: Mapping[str, AgentSpec] | None = field(default=None)
@@ -143,10 +143,10 @@ def _dns_label(value: str) -> str:
     return value
 
 
-def _reference(what: str, choose: Callable[[Known], frozenset[str]]) -> Callable[[str, ValidationInfo], str]:
+def _reference(what: str, choose: Callable[[Known], frozenset[str] | None]) -> Callable[[str, ValidationInfo], str]:
     def check(value: str, info: ValidationInfo) -> str:
         there = choose(known_things(info))
-        if value not in there:
+        if there is not None and value not in there:
             raise wrong(f"there is no {what} '{value}' in this file{instead(value, there)}")
         return value
 

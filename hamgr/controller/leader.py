@@ -52,6 +52,7 @@ from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import promotion_score, scores_of_promoted
 from hamgr.fencer.records import FenceRecord
 from hamgr.kube.objects import ENDPOINT_SLICE
+from hamgr.planner.node_set import select_nodes
 from hamgr.planner.preview import fulfilled
 from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction, Transition
@@ -145,13 +146,33 @@ class Leader:
         first = self._cluster.configuration is None
         if not first:
             self.start_records.complete()
-        self._cluster.apply(file)
+        self._cluster.apply(self._select_nodes(file))
         if first:  # what was in flight is looked for by the configuration
             self.start_records.complete()
             self._history_repair.forget_what_the_last_leader_ran()
         self.waiting.forget()
         assert self._cluster.configuration is not None
         self._forget_overrides(self._cluster.configuration)
+        self._configure_nodes(file)
+
+    def _select_nodes(self, file: ClusterFile) -> ClusterFile:
+        if file.node_selector is None:
+            return file
+        records = self._cluster_state.records
+        return select_nodes(file, records, self._observations.take_inventory({*records.states, *records.memberships}))
+
+    def _follow_node_set(self) -> None:
+        """Take over the nodes that a file without a list selects now."""
+        before = self._cluster.file
+        if before is not None and (file := self._select_nodes(before)) is not before:
+            self.catch_up()
+            self._cluster.apply(file)
+            self._configure_nodes(file)
+            changed = sorted(set(before.selected) ^ set(file.selected))
+            self._transitions.reschedule(f"nodes have joined or left: {', '.join(changed)}")
+
+    def _configure_nodes(self, file: ClusterFile) -> None:
+        assert self._cluster.configuration is not None
         attributes: dict[str, Mapping[str, str]] = {n.name: attributes_of(n) for n in self._cluster.configuration.nodes}
         for node, values in attributes.items():
             self._cluster_state.set_configured(node, values)
@@ -256,6 +277,7 @@ class Leader:
         is written and nothing begins. What is asked meanwhile (whether a node is back, a device works) changes nothing.
         """
         self.catch_up_unless_deciding()
+        self._follow_node_set()
         self._judge_nodes()
         if self._cluster.configuration is None or self._cluster_state.is_behind:
             return Ready(self._cluster_state.unwritten)

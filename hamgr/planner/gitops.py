@@ -53,7 +53,7 @@ def stopped_by(after: ClusterFile, snapshot: Snapshot) -> list[str]:
     A snapshot without nodes stands for a cluster whose current file cannot be read.
     """
     anyway: Collection[str] = foresee(snapshot).stopped if snapshot.configured.cib.nodes else ()
-    return [name for name in foresee(snapshot.with_configuration(after.to_live_cib())).stopped if name not in anyway]
+    return [name for name in foresee(snapshot.with_file(after)).stopped if name not in anyway]
 
 
 def require_consent(config_map: Obj, text: str, stopped: Collection[str]) -> None:

@@ -13,6 +13,8 @@ from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
+from hamgr.clusterfile.load import ClusterFile
+from hamgr.planner.node_set import Inventory, select_nodes
 from hamgr.scheduler.transition import GraphAction
 
 
@@ -49,6 +51,7 @@ class Activity:
     warm_pods: Mapping[str, str] = field(default_factory=dict)  # resource: node of its warm parked pod
     started_pods: Mapping[str, str] = field(default_factory=dict)  # the same, where it has the disk and is not probed
     spare_nodes: frozenset[str] = frozenset()  # alive, and not in the cluster file
+    inventory: Inventory = field(default_factory=Inventory)
 
     # Checks before voluntary stops
     checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
@@ -86,8 +89,12 @@ class Snapshot:
         """Return the snapshot after an operator's request."""
         return replace(self, records=replace(self.records, overrides=overrides))
 
+    def with_file(self, file: ClusterFile) -> Snapshot:
+        """Return the snapshot after a cluster file is applied, with the nodes that it would select."""
+        return self.with_configuration(select_nodes(file, self.records, self.activity.inventory).to_live_cib())
+
     def with_configuration(self, configuration: Cib) -> Snapshot:
-        """Return the snapshot after a cluster file is applied. New nodes that are alive join at once."""
+        """Return the snapshot with another configuration. New nodes that are alive join at once."""
         joining = (node.name for node in configuration.nodes if node.name in self.activity.spare_nodes)
         joined = self.with_states(history.member_up(NodeState(name)) for name in joining)
         overrides = self.records.overrides.of_configured(configuration)

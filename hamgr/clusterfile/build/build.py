@@ -30,13 +30,13 @@ RESOURCE_DEFAULTS: Mapping[str, str] = {
 }
 
 
-def build_cib(section: ClusterSection, agents: Mapping[str, AgentSpec]) -> model.Cib:
-    """The configuration as a model without any recorded state."""
+def build_cib(section: ClusterSection, agents: Mapping[str, AgentSpec], selected: Iterable[str] = ()) -> model.Cib:
+    """The configuration as a model without any recorded state. `selected` are the nodes, if it lists none."""
     timeouts = "timeout" not in names_in(section.defaults.operations)
     builder = ResourceBuilder(agents, section.namespace, timeouts=timeouts)
     resources = tuple(builder.resource(entry) for entry in section.resources)
     return model.Cib(
-        nodes=tuple(_node(entry) for entry in section.nodes),
+        nodes=tuple(map(_node, section.nodes) if isinstance(section.nodes, tuple) else map(model.Node, selected)),
         resources=(*_fencing_resources(section, resources, builder), *resources),
         constraints=tuple(built_constraints(section.constraints)),
         options=option_sets(section.options, "options"),

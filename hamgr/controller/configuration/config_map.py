@@ -23,6 +23,7 @@ from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import CONFIG_MAP, Obj, revision_of
 from hamgr.planner.gitops import Refused, checked, require_consent, stopped_by, text_in
+from hamgr.planner.node_set import select_nodes
 from hamgr.planner.published import read_activity
 from hamgr.planner.snapshot import Snapshot
 from hamgr.store.errors import CompareFailed, StoreAuthError, StoreError
@@ -114,8 +115,9 @@ class ConfigMapSource:
     def _read_snapshot(self, revision: Revision | None) -> Snapshot:
         """There may be records without a cluster file, if somebody has deleted that."""
         file, records = self._readable(revision), recorded(self._store.read(STATE)).records
-        configured = Configured.of(Cib() if file is None else file.to_live_cib())
         activity = read_activity(self._store, records)
+        cib = Cib() if file is None else select_nodes(file, records, activity.inventory).to_live_cib()
+        configured = Configured.of(cib)
         return Snapshot(configured, self._agents(), records, activity, self._leadership.node, int(time.time()))
 
     def _readable(self, before: Revision | None) -> ClusterFile | None:

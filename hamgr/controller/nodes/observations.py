@@ -17,7 +17,8 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LEASE, NODE, name_of
+from hamgr.kube.objects import LEASE, NODE, labels_of, name_of
+from hamgr.planner.node_set import Inventory
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of, unknown_member
 from hamgr.store.values import Change, Snapshot
 
@@ -298,6 +299,18 @@ class NodeObservations:
         """Return the nodes with a hamgrd or a Ready kubelet, whether or not the cluster file names them."""
         nodes = () if self._cache is None else self._cache.list(NODE)
         return frozenset(self.members).union(name_of(node) for node in nodes if kube_nodes.ready(node))
+
+    def take_inventory(self, recorded: Iterable[str]) -> Inventory:
+        """Return all machines in sight. While no Node object at all is known, none counts as deleted."""
+        nodes = () if self._cache is None else self._cache.list(NODE)
+        labels = {name_of(node): labels_of(node) for node in nodes}
+        members = frozenset(name for name, member in self.members.items() if not member.leaving)
+        return Inventory(
+            labels,
+            members,
+            ready=frozenset(name_of(node) for node in nodes if kube_nodes.ready(node)),
+            deleted=members.union(recorded).difference(labels) if labels else frozenset(),
+        )
 
     def node_object(self, node: str) -> Mapping[str, Any] | None:
         """The Node object, None when there is none (or no Kubernetes)."""

@@ -44,6 +44,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import OUT_OF_SERVICE
+from hamgr.planner.node_set import select_nodes
 from hamgr.planner.published import pack_snapshots
 from hamgr.store.leadership import Leadership
 from hamgr.store.requests import Request
@@ -347,11 +348,13 @@ class RequestHandlers:
         kube = self._kube
         if kube is None:
             raise Refusal("the leader has no Kubernetes to ask", Exit.UNAVAILABLE)
+        records = self._cluster_state.records
+        inventory = self._observations.take_inventory(records.memberships)
 
         def read_and_look() -> api.DiskFindings:  # reading a large file takes longer than the control loop may wait
             try:
                 file = load_yaml(order.text, "the file", Registry().specs(), cluster_file_levels())
-                cib = file.to_live_cib()
+                cib = select_nodes(file, records, inventory).to_live_cib()
             except (ConfigError, UnknownAgent) as error:
                 raise Refusal(f"the leader cannot use the file: {error}", Exit.CONFIG) from None
             return look(kube, cib, file.agents)

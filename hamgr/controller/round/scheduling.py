@@ -113,6 +113,7 @@ class Scheduling:
             bans=self._start_rules.list_bans(),
             recheck_waits=self._waiting.is_in_doubt,
             spare_nodes=self._parts.observations.list_alive().difference(nodes),
+            inventory=self._parts.observations.take_inventory(nodes),
             node_fences=frozenset(each.target.node for each in fences if each.target.pods is None),
             pod_fences=frozenset(each.target.node for each in fences if each.target.pods is not None),
             power_fenced=frozenset(node for node in nodes if powers_off(self._fences.config, node)),
