@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import dataclass, field, replace
 
 from hamgr.executor.agent import ActionContext
-from hamgr.executor.sets import UNSTARTABLE
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.objects import Kind, Obj, namespace_of, uid_of
-from hamgr_agents.admission import find_refusal
-from hamgr_agents.observation import access, ask_for
+from hamgr_agents.observation import access
 from hamgr_agents.pod_template import TemplateError, references
 
 _EVERY_S = 120.0  # they are not watched: that would take the right to list all Secrets
-_AGAIN_S = 10.0  # while one is missing
+_AGAIN_S = 10.0  # while something is wrong
 _LOOK_S = 2.0  # of a monitor's time
 
 
@@ -43,7 +40,7 @@ def missing_reference(pod: Obj, read: Callable[[Kind, str, str], Obj | None]) ->
 class _Looked:
     uid: str
     due_at: float  # monotonic seconds
-    missing: str | None = None  # None: nobody has looked yet
+    found: Mapping[str, str | None] = field(default_factory=dict)
 
 
 class NextStart:
@@ -60,11 +57,11 @@ class NextStart:
                 key: replace(known, due_at=0.0) for key, known in self._looked.items() if key[0] == instance
             }
 
-    def attributes(self, ctx: ActionContext, pod: Obj, wanted: Callable[[ActionContext], Obj]) -> dict[str, str | None]:
-        """For a recurring monitor of a pod that is ready; the first one asks nobody, as a failover may be under way.
-
-        wanted: the pod of the next start, whose template may be another one by now.
-        """
+    def attributes(
+        self, ctx: ActionContext, pod: Obj, check: Callable[[ActionContext, Obj], Mapping[str, str | None]]
+    ) -> Mapping[str, str | None]:
+        """Return the last result of ``check``, refreshed if it is due. For a recurring monitor of a ready pod; the
+        first one asks nobody, as a failover may be under way."""
         key, uid, now = (ctx.name, ctx.node), uid_of(pod), ctx.clock()
         with self._lock:
             known = self._looked.get(key)
@@ -72,11 +69,10 @@ class NextStart:
                 self._looked[key] = _Looked(uid, now + _AGAIN_S)
                 return {}
         if now >= known.due_at:
-            missing, brief = known.missing, replace(ctx, kube=access(ctx).kube.within(min(_LOOK_S, ctx.left_s() / 4)))
+            found, brief = known.found, replace(ctx, kube=access(ctx).kube.within(min(_LOOK_S, ctx.left_s() / 4)))
             with suppress(KubeError, TemplateError):
-                coming = wanted(brief)
-                missing = missing_reference(coming, partial(ask_for, brief)) or find_refusal(brief, coming)
-            known = _Looked(uid, now + (_AGAIN_S if missing else _EVERY_S), missing)
+                found = check(brief, pod)
+            known = _Looked(uid, now + (_EVERY_S if found and not any(found.values()) else _AGAIN_S), found)
             with self._lock:
                 self._looked[key] = known
-        return {} if known.missing is None else {f"{UNSTARTABLE}{ctx.name}": known.missing or None}
+        return known.found

@@ -15,11 +15,8 @@ from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr_agents.monitoring import Answer
 from hamgr_agents.pod_template import TemplateError, essence
-from hamgr_agents.pods.monitor import PodMonitor
-from hamgr_agents.pods.park import PodParking
+from hamgr_agents.pods.rollout import PodRollout
 from hamgr_agents.pods.start import ClaimLocks as Turns
-from hamgr_agents.pods.start import PodStart
-from hamgr_agents.pods.stop import PodStop
 
 __all__ = ["ACTIONS", "PARAMETERS", "Answer", "PodAgent", "Turns"]
 
@@ -73,7 +70,7 @@ ACTIONS = (
 )
 
 
-class PodAgent(PodStart, PodMonitor, PodStop, PodParking):
+class PodAgent(PodRollout):
     """The agent, assembled from the parts in `hamgr_agents.pods`."""
 
     metadata: ClassVar[Metadata] = Metadata(

@@ -221,6 +221,8 @@ def render(template: Mapping[str, Any], *, cluster: str, instance: str, node: st
     lasting = {k: v for k, v in annotations.items() if k != ANNOTATION_DONORS}
     annotations[ANNOTATION_TEMPLATE] = fingerprint((spec, labels, lasting))
     _select_for_ephemeral_volumes(spec, node)
+    for container in (*listed_in(spec, "initContainers"), *spec["containers"]):
+        container["terminationMessagePolicy"] = "FallbackToLogsOnError"  # its log is gone with the pod
     return {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -40,6 +40,7 @@ from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event
 from hamgr.cli.render.incident import render_incident
 from hamgr.cli.render.status import render_status
+from hamgr.cluster.state import TEMPLATES
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.history import FENCES, records_of
 from hamgr.fencer.status_view import as_status
@@ -65,7 +66,7 @@ _JOURNAL_S = 30.0
 _LOGS_S = 5.0
 _SNAPSHOTS_S = 15.0
 _SECRET_S = 2.0
-_ELSEWHERE = (CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
+_ELSEWHERE = (TEMPLATES, CONFIG, REVISIONS, EVENTS, FENCES, REQUESTS, RESPONSES, ACTIVITY, "status", "heartbeat-key")
 """Keys of etcd that have files of their own in a report, are nobody's business, or are secret."""
 _BARE_MASK = re.compile(r"([:,\[-]\s+)\*\*\*(\s*(?:[,}\]#\n]|\Z))")
 _LIBRARIES = ("cslab-etcd3", "click", "grpcio", "kubernetes", "protobuf", "pydantic", "pymysql", "pyyaml")

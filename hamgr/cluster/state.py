@@ -38,6 +38,7 @@ OVERRIDES = "state/overrides"
 NODE_RULES = "state/node-rules"
 BARS = "state/bars"
 SETS = "state/sets/"
+TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal passwords
 """Followed by the primitive of a globally-unique clone: what its instances have on record together, by their agent."""
 
 _BATCH = 100  # keys a transaction, below etcd's limit

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from hamgr.cluster.state import SETS, STATE, ClusterState, WriteQueue
+from hamgr.cluster.state import SETS, STATE, TEMPLATES, ClusterState, WriteQueue
 from hamgr.controller.apart import BackgroundPlanner, Submit
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
@@ -81,6 +81,7 @@ def assemble(
             peers=peers.of,
             orders=peers.orders_for,
             record=lambda resource: StoredRecord(deps.store, leadership, SETS + resource),
+            templates=lambda instance: StoredRecord(deps.store, leadership, TEMPLATES + instance),
         ),
         workers=settings.workers,
         clock=deps.clock,

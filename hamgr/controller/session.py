@@ -298,7 +298,7 @@ class LeaderSession:
     def _pull_images(self) -> None:
         """Not during a failover: a kubelet pulls one image at a time, as a rule."""
         if self.idle and self._parts.cluster.configuration is not None:
-            self._background.images.look(self._parking.parked)
+            self._background.images.look(self._parking.pods_to_pull_for)
 
     def _look_before_starts(self) -> None:
         try:

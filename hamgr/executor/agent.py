@@ -56,6 +56,7 @@ class ActionResult:
 
 GLOBALLY_UNIQUE = "CRM_meta_globally_unique"  # in the meta of all actions on a clone's instances: true or false
 RAN_HERE = "ran_here"  # in the meta of a probe: it ran on this node until its history was dropped
+PLANNED_STOP = "planned_stop"  # in the meta of a stop that no failure or fence has caused
 PARKED_MAY_STAY = "parked_may_stay"  # in a stop's meta: names of pods, separated by spaces
 STILL_CONFIGURED = "still_configured"
 """In the meta of the stop of what has left the cluster file: the instances on its node that have not, the same way."""
@@ -150,6 +151,7 @@ class ActionContext:
     peers_of: Callable[[str], tuple[Peer, ...]] = _no_peers
     record: SharedRecord = field(default_factory=NoRecord)
     in_progress: Callable[[str, float], None] = lambda _what, _limit_s: None
+    templates: SharedRecord | None = None  # where pod agents keep the template that last served, for each instance
 
     @property
     def number(self) -> int | None:

@@ -86,6 +86,7 @@ class ExecutorDeps:
     record: Callable[[str], SharedRecord] = lambda _resource: NoRecord()
     orders: Callable[[str], Mapping[str, str]] = lambda _instance: {}
     host: Callable[[str], HostView] = _unknown_host
+    templates: Callable[[str], SharedRecord | None] = lambda _instance: None
 
 
 @dataclass(slots=True)
@@ -615,6 +616,7 @@ class Executor:
             clock=self._clock,
             peers=around.peers(op.resource) if in_set else (),
             peers_of=around.peers,
+            templates=around.templates(op.name),
             record=around.record(op.resource) if in_set else NoRecord(),
         )
 

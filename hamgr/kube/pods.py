@@ -33,6 +33,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
+from hamgr.masking import READ, Mask
 
 SCHEDULER = "hamgr"
 """Whom our pods name as their scheduler: nobody serves it, so a pod stays inert until hamgr itself binds it."""
@@ -56,6 +57,7 @@ _HOPELESS = {
 # With CreateContainerConfigError: the kubelet has waited a second for a Secret or ConfigMap that it had not needed for
 # minutes, as that of a parked pod, and tries again (pkg/kubelet/util/manager/watch_based_manager.go).
 _PASSES = re.compile(r"failed to sync \S+ cache")
+_LOG_LINES, _LOG_WIDTH = 4, 200  # of a failed container, in messages
 
 
 class PodState(Enum):
@@ -253,8 +255,10 @@ def _last_ending(container: Mapping[str, Any]) -> str:
 
 
 def _ending(terminated: Mapping[str, Any]) -> str:
-    said = str(terminated.get("message") or "").strip().splitlines()
-    return f"ended with exit code {terminated.get('exitCode')}" + (f" ({said[-1]})" if said else "")
+    lines = filter(None, map(str.strip, Mask()(READ.masked(str(terminated.get("message") or ""))).splitlines()))
+    said = " | ".join(line[:_LOG_WIDTH] for line in list(lines)[-_LOG_LINES:])
+    said = "".join(character if character.isprintable() else " " for character in said)
+    return f"ended with exit code {terminated.get('exitCode')}" + (f" ({said})" if said else "")
 
 
 def _unready(pod: Mapping[str, Any]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from abc import abstractmethod
 from dataclasses import replace
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -62,10 +63,14 @@ class PodMonitor(PodBase):
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
         result = self._patience.judge(ctx, pod, judged, answer)
         if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
-            attributes |= self._next_start.attributes(ctx, pod, self.wanted)
+            attributes |= self._next_start.attributes(ctx, pod, self._check_failover)
         if result.rc not in RUNS or (is_up and not answer.trouble):
             attributes[f"{AILING}{ctx.name}"] = None
         return replace(result, attributes={**attributes, **result.attributes})
+
+    @abstractmethod
+    def _check_failover(self, ctx: ActionContext, pod: Obj) -> dict[str, str | None]:
+        """Return the attributes that say what is wrong with the next start of a pod that runs."""
 
     def _has_come_alive_outdated(self, ctx: ActionContext, pod: Obj) -> bool:
         """Found by a probe it would count as an instance of the present definition."""

@@ -13,6 +13,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
+    ANNOTATION_LENT,
     ANNOTATION_PARKED,
     NODE,
     POD,
@@ -206,7 +207,12 @@ class PodStart(PodBase):
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
             # Without more room another one would fare no better here.
             return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
-        if judged.state is PodState.ENDED or is_outdated_parked_pod(pod, wanted):
+        is_superseded = annotations_of(pod).get(ANNOTATION_LENT) not in (
+            None,
+            annotations_of(wanted).get(ANNOTATION_LENT),
+        )
+        is_replaced = is_outdated_parked_pod(pod, wanted) or (is_superseded and judged.state is not PodState.READY)
+        if judged.state is PodState.ENDED or is_replaced:
             delete_gracefully(access(ctx).kube, pod)
             return f"an earlier pod {name} has to go first"
         if judged.state is PodState.BLOCKED and not has_run(pod) and (missing := self._missing(ctx, wanted)):

@@ -192,7 +192,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                 reason = result.reason or state.told
                 attributes |= {**result.attributes, **_unsafe(ctx, result, state.foreign, *findings.risks)}
                 attributes[f"{NOTE}{ctx.instance}"] = "; ".join(findings.notes) or None
-                attributes[f"{MISCONFIGURED}{ctx.instance}"] = group.terms.password_problem or None
+                attributes |= _misconfigured(ctx, result, group.terms.password_problem)
                 # Whoever has to accept a loss wants to know since when.
                 acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
@@ -225,7 +225,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
         attributes |= result.attributes
         if ctx.interval_ms:
             attributes |= _unsafe(ctx, result, *findings.risks)
-            attributes |= dict.fromkeys((f"{NOTE}{ctx.instance}", f"{MISCONFIGURED}{ctx.instance}"))
+            attributes |= {f"{NOTE}{ctx.instance}": None, **_misconfigured(ctx, result, "")}
         return replace(result, reason=reason, attributes=attributes)
 
     def _audit(self, ctx: ActionContext, session: Session, seen: Seen) -> Findings:
@@ -279,6 +279,11 @@ def _restore_settings(
         why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
         return replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": why})
     return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
+
+
+def _misconfigured(ctx: ActionContext, result: ActionResult, problem: str) -> dict[str, str | None]:
+    name = f"{MISCONFIGURED}{ctx.instance}"
+    return {name: "; ".join(filter(None, (result.attributes.get(name), problem))) or None}
 
 
 def _unsafe(ctx: ActionContext, result: ActionResult, *risks: str) -> dict[str, str | None]:

@@ -20,6 +20,7 @@ from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.disks import Disks, lenders
 from hamgr.controller.disks.findings import Sharing
+from hamgr.controller.disks.template_changes import TemplateChanges
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.controller.state.in_flight import PARK
@@ -134,6 +135,7 @@ class DiskCare:
         self._disks = disks
         self._cache = cache
         self._workloads = workloads
+        self._template_changes = TemplateChanges(parts)
         self._looked_at = float("-inf")
         self._took_s = 0.0  # of CPU, for the last look
         self._settled: object = None  # the situation in which nothing was left to do
@@ -156,6 +158,7 @@ class DiskCare:
         situation = (cib, cache.changes(NODE, POD, PV, PVC), lent, now // _BY_THE_CLOCK_S)
         if situation == self._settled:
             return
+        self._template_changes.clear_failures(lenders(cib), lent[0])
         self._look_at_bars(cib, cache)
         ordered = self._look_at_finalizers(cib, cache)
         shared = self._disks.shared(cib)

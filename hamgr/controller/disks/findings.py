@@ -230,8 +230,7 @@ def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> I
 def changed_templates(
     pods: Iterable[Obj], lenders: Mapping[str, Source], workloads: Mapping[Source, Obj], cluster: str
 ) -> Iterator[Finding]:
-    """Instances that run by a template which was changed since: nothing restarts them, and their next start, after a
-    failure say, brings the change with it."""
+    """Instances that run by a template which was changed since: nothing restarts them."""
     for pod in pods:
         source = lenders.get(instance_of(pod))
         lent, workload = annotations_of(pod).get(ANNOTATION_LENT), workloads.get(source) if source else None
@@ -241,7 +240,7 @@ def changed_templates(
         name = instance_of(pod)
         text = (
             f"the template of {source[1]} has changed since {name} was started{_other_image(pod, workload)}: it takes "
-            f"effect with `hamgr restart {labels_of(pod)[LABEL_RESOURCE]}`, or when {name} next starts anyway"
+            f"effect with `hamgr restart {labels_of(pod)[LABEL_RESOURCE]}` or a planned move, not in a failover"
         )
         yield Finding("template-changed", text, resource=name, node=node_of(pod))
 

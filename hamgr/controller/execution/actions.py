@@ -28,7 +28,14 @@ from hamgr.controller.transition.last_start import (
 )
 from hamgr.controller.transition.notify_facts import notify_facts
 from hamgr.controller.transition.run import TransitionRun, concluded
-from hamgr.executor.agent import ALSO_STOPPED, GLOBALLY_UNIQUE, PARKED_MAY_STAY, RAN_HERE, STILL_CONFIGURED
+from hamgr.executor.agent import (
+    ALSO_STOPPED,
+    GLOBALLY_UNIQUE,
+    PARKED_MAY_STAY,
+    PLANNED_STOP,
+    RAN_HERE,
+    STILL_CONFIGURED,
+)
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import AILING
 from hamgr.fencer.reasons import reason
@@ -171,6 +178,8 @@ class TransitionActions:
         if action.task != "stop":
             return {}
         told, configured = {PARKED_MAY_STAY: " ".join(run.may_stay)}, self._cluster.configured.primitives
+        if not self._is_recovery(run, action):
+            told[PLANNED_STOP] = "true"
         if action.agent is not None and capabilities_of(self._cluster.agents, action.agent).runs_nothing:
             stops = (each for each in run.transition.actions if each.task == "stop" and each.node == action.node)
             told[ALSO_STOPPED] = " ".join(each.resource for each in stops)
@@ -178,6 +187,14 @@ class TransitionActions:
             return told
         here = (entry.id for entry in self._cluster_state.state(action.node).resources if history.may_run(entry))
         return told | {STILL_CONFIGURED: " ".join(name for name in here if name in configured)}
+
+    def _is_recovery(self, run: TransitionRun, stop: GraphAction) -> bool:
+        """Return whether a stop belongs to a fence, or to the failure of its resource or a member of its group."""
+        state, members = self._cluster_state.state(stop.node), self._cluster.configured.companions(stop.resource)
+        has_failed = any(
+            start.has_failed for name in {stop.entry, *members} if (start := history.last_start(state, name))
+        )
+        return has_failed or any(action.task == "stonith" for action in run.transition.actions)
 
     def _of_clone(self, run: TransitionRun, action: GraphAction) -> Mapping[str, str]:
         """What an agent is told of its clone; a monitor, which outlives this transition, only what stays true."""

@@ -376,6 +376,17 @@ class Parking:
         spaces = self._cluster.namespaces
         return [pod for pod in pods if is_parked(pod) and not is_terminating(pod) and namespace_of(pod) in spaces]
 
+    def pods_to_pull_for(self) -> Iterator[Obj]:
+        """Yield the parked pods, and each again with its workload's new template, which a planned move would start."""
+        workloads = self._workloads()
+        for pod in self.parked():
+            primitive = self._cluster.configured.primitives.get(instance_of(pod))
+            source = None if primitive is None else source_of(primitive)
+            workload = None if source is None else workloads.get(source)
+            if workload is not None and annotations_of(pod).get(ANNOTATION_LENT) != lent_template(workload):
+                yield pod | {"spec": pod["spec"] | workload["spec"]["template"]["spec"] | {"nodeName": node_of(pod)}}
+            yield pod
+
     def _send_away(self, pod: Mapping[str, Any]) -> None:
         """By the pod itself: what it is of may not be configured any more, or otherwise."""
         where = {"namespace": namespace_of(pod)}

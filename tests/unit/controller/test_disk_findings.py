@@ -158,13 +158,13 @@ def test_a_template_that_has_changed_since_the_start_is_told() -> None:
     (found,) = changed_templates([pod], {"db": source}, {source: workload("db:2")}, "c")
     assert found.text == (
         "the template of deployment/db has changed since db was started (db:1 -> db:2): it takes effect with "
-        "`hamgr restart db`, or when db next starts anyway"
+        "`hamgr restart db` or a planned move, not in a failover"
     )
     parked = pod | {"status": {"phase": "Pending"}}
     assert list(changed_templates([parked], {"db": source}, {source: workload("db:2")}, "c")) == [], "it is replaced"
     pod["metadata"]["labels"]["hamgr.io/instance"] = "1"
     (found,) = changed_templates([pod], {"db:1": source}, {source: workload("db:2")}, "c")
-    assert found.text.endswith("`hamgr restart db`, or when db:1 next starts anyway")
+    assert found.text.endswith("`hamgr restart db` or a planned move, not in a failover")
 
 
 def cib(resources: str) -> Cib:

@@ -1,0 +1,70 @@
+"""Choose between a resource's current pod template and the one that last served. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, fields
+from typing import Any
+
+from hamgr.kube.objects import Obj, fingerprint
+from hamgr.kube.volumes import claims_of, written_claims, written_sources
+
+
+@dataclass(frozen=True, slots=True)
+class TemplateHistory:
+    """What etcd keeps for one instance."""
+
+    source: str = ""  # namespace and workload; a history from another source is void
+    served: Obj | None = None
+    planned: bool = False  # the last stop was planned, so the next start may try a new template
+    irreversible: bool = False  # other images or claims may have been used since `served`
+    rejected: str = ""  # fingerprint of a template that failed its trial
+    reason: str = ""  # how it failed
+    crashes: int = 0  # of `served`, since it last ran stably
+    crashed_pod: str = ""  # UID of the pod that was counted last
+    current_at_crash: str = ""  # fingerprint of the current template at the last of these
+
+    def choose(self, current: Obj, *, inline: bool) -> Obj:
+        """Return the template for the next start. inline: it is in the cluster file, so applying it was a request."""
+        if self.served is None or self.irreversible:
+            return current
+        if self.rejected == fingerprint(current):
+            return self.served
+        may_be_a_fix = self.crashes > 1 or (self.crashes == 1 and self.current_at_crash != fingerprint(current))
+        return current if self.planned or inline or may_be_a_fix else self.served
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self)
+
+
+def read_history(value: Mapping[str, Any], source: str) -> TemplateHistory:
+    """Return the stored history, or an empty one if it belongs to another source."""
+    if value.get("source") != source:
+        return TemplateHistory(source)
+    return TemplateHistory(**{each.name: value[each.name] for each in fields(TemplateHistory) if each.name in value})
+
+
+def changed_images(served: Obj, new: Obj) -> set[str]:
+    """Return the images that are new in a template and write to a lasting volume, so they may upgrade its data."""
+    spec, known = new["spec"], {container["image"] for container in _containers(served)}
+    alone = (
+        (each["image"], {"spec": {**spec, "containers": [each], "initContainers": []}}) for each in _containers(new)
+    )
+    return {image for image, pod in alone if written_claims(pod) or written_sources(pod)} - known
+
+
+def has_other_claims(served: Obj, new: Obj) -> bool:
+    """Return whether a template no longer uses all the claims that served."""
+    return not set(claims_of(served)) <= set(claims_of(new))
+
+
+def has_run_image(pod: Obj, wanted: Obj, images: set[str]) -> bool:
+    """Return whether a container with one of these images was created. wanted: the pod before admission changed it."""
+    names = {container["name"] for container in _containers(wanted) if container["image"] in images}
+    status = pod.get("status") or {}
+    statuses = (*(status.get("initContainerStatuses") or []), *(status.get("containerStatuses") or []))
+    return any(each["name"] in names and (each.get("containerID") or each.get("restartCount")) for each in statuses)
+
+
+def _containers(template: Obj) -> list[Obj]:
+    return [*(template["spec"].get("initContainers") or []), *template["spec"]["containers"]]

@@ -1,0 +1,89 @@
+"""Which template a start uses after a failure, after a planned stop, and after a failed trial."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from fixtures.replicated_set import MemoryRecord
+from hamgr_agents.pod import PodAgent
+
+from hamgr.executor.agent import PLANNED_STOP, ActionResult
+from hamgr.executor.ocf import Ocf
+from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, POD
+from hamgr.kube.pods import PodState
+
+
+class Picky(PodAgent):
+    """Its application fails on the argument `typo`, once its container has run."""
+
+    def _progress(self, ctx, pod, judged):
+        if judged.state is PodState.READY and pod["spec"]["containers"][0]["args"] == ["typo"]:
+            return ActionResult(Ocf.ERR_GENERIC, "unknown option")
+        return super()._progress(ctx, pod, judged)
+
+
+class Database:
+    """Each action is run by a new agent, as after a change of the leader."""
+
+    def __init__(self, world, context, inline):
+        self.kube, self.context, self.inline, self.record = world.kube, context, inline, MemoryRecord()
+        self.template = None
+
+    def define(self, argument, image="db:1", **more):
+        mounts = [{"name": "data", "mountPath": "/data"}]
+        container = {"name": "main", "image": image, "args": [argument], "volumeMounts": mounts, **more}
+        spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/data"}}]}
+        is_new, self.template = self.template is None, {"metadata": {"labels": {"app": "db"}}, "spec": spec}
+        spec = {"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": self.template}
+        if is_new:
+            self.kube.post(DEPLOYMENT.collection("default"), {"metadata": {"name": "db"}, "spec": spec})
+        self.kube.patch_merge(DEPLOYMENT.path("db", "default"), {"spec": spec})
+
+    def restart(self, *, planned):
+        source = {"template": self.template} if self.inline else {"template_from": "deployment/db"}
+        ctx = replace(self.context("db", "n1", 60, departed=lambda *_: True, **source), templates=self.record)
+        assert Picky().perform("stop", replace(ctx, meta={PLANNED_STOP: "true"} if planned else {})).rc is Ocf.OK
+        result = Picky().perform("start", ctx)
+        return result, self.kube.get(POD.path("db-n1", "default"))["spec"]["containers"][0]["args"][0]
+
+
+@pytest.fixture
+def db(world, context, request):
+    made = Database(world, context, getattr(request, "param", False))
+    made.define("old")
+    made.restart(planned=False)
+    return made
+
+
+def test_only_a_planned_restart_takes_the_new_template(db):
+    db.define("new")
+    assert [db.restart(planned=each)[1] for each in (False, True, False)] == ["old", "new", "new"]
+
+
+@pytest.mark.parametrize("db", [False, True], indirect=True, ids=["workload", "inline"])
+def test_a_failed_trial_goes_back(db):
+    db.define("typo")
+    result, argument = db.restart(planned=True)
+    assert (result.rc, argument) == (Ocf.OK, "old")
+    assert result.reason.endswith("the new one failed: unknown option")
+    assert db.restart(planned=False)[1] == "old"
+
+
+def test_the_old_image_never_follows_a_new_one_that_has_run(db):
+    db.define("typo", "db:2")
+    for planned in (True, False):
+        result, argument = db.restart(planned=planned)
+        assert (result.rc, argument, "may have upgraded" in result.reason) == (Ocf.ERR_GENERIC, "typo", True)
+    db.define("fixed", "db:2")
+    assert db.restart(planned=False)[1] == "fixed"
+
+
+def test_a_template_that_cannot_start_gives_way_to_the_other(db):
+    db.define("configured", "db:2", envFrom=[{"configMapRef": {"name": "settings"}}])
+    assert db.restart(planned=True)[1] == "old"
+    created = db.kube.post(CONFIG_MAP.collection("default"), {"metadata": {"name": "settings"}})
+    assert db.restart(planned=True)[1] == "configured"
+    db.define("new", "db:2")
+    db.kube.delete(CONFIG_MAP.path("settings", "default"), uid=created["metadata"]["uid"], grace=0)
+    assert db.restart(planned=False)[1] == "new"
