@@ -21,6 +21,7 @@ from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
+from hamgr.store.leadership import LEADER
 from hamgr.store.membership import MEMBERS, MemberInfo, members_of, renews
 from hamgr.store.store import Store
 
@@ -29,6 +30,7 @@ KEY = "heartbeat-key"
 _LEAST_KEY_BYTES = 16  # a shorter one can be guessed
 _LOOK_AGAIN_S = 60.0
 _LOOK_AT_KEY_S = 5.0
+_LOOK_AT_LEADER_S = 0.5
 
 log = structlog.get_logger(__name__)
 
@@ -100,7 +102,10 @@ class Heartbeats:
             on_suspect=on_suspect,
             silence_s=silence_s,
         )
-        self._exchange = Exchange(sockets, self.hearing, lambda: self._key, self.notice.look)
+        self._leader = ""
+        self._exchange = Exchange(
+            sockets, self.hearing, lambda: self._key, self.notice.look, leader=lambda: self._leader
+        )
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._keep_up, name="heartbeat peers", daemon=True)
 
@@ -120,11 +125,16 @@ class Heartbeats:
         return self._exchange.refused
 
     def _keep_up(self) -> None:
-        """Members tell each other their addresses. This is for those whose words were lost, and for a changed key."""
+        """Members tell each other their addresses. This is for those whose words were lost, and for a changed key.
+
+        In a large cluster a silent peer is reported to the leader, and replaced as soon as it is no member any more.
+        """
         refused, waited_s = 0, 0.0
-        while not self._stop.wait(_LOOK_AT_KEY_S):
-            waited_s += _LOOK_AT_KEY_S
-            if waited_s < _LOOK_AGAIN_S and self._exchange.refused == refused:
+        while not self._stop.wait(pause_s := _LOOK_AT_KEY_S if self.hearing.is_full_mesh else _LOOK_AT_LEADER_S):
+            waited_s += pause_s
+            if reports := not self.hearing.is_full_mesh and bool(self.hearing.suspects()):
+                self._read_leader()
+            if waited_s < (_LOOK_AT_KEY_S if reports or self._exchange.refused != refused else _LOOK_AGAIN_S):
                 continue
             refused, waited_s = self._exchange.refused, 0.0
             try:
@@ -133,6 +143,11 @@ class Heartbeats:
                 self.hearing.introduce((node, member.heartbeats) for node, member in members.items())
             except (StoreError, ValueError) as error:
                 log.info("heartbeat_peers_not_read", error=str(error))
+
+    def _read_leader(self) -> None:
+        with suppress(StoreError):  # reports then go to the last known leader
+            entry = self._store.get(LEADER)
+            self._leader = str(entry.value.get("node")) if entry is not None and isinstance(entry.value, dict) else ""
 
 
 def _shared_key(store: Store) -> bytes:

@@ -1,4 +1,4 @@
-"""The sockets: heartbeats by UDP to every member, and one by TCP for whoever asks.
+"""The sockets: heartbeats by UDP to every peer, and one by TCP for whoever asks.
 
 One thread does it. It reads what has arrived each time that it sends, so that many members cost no more wake-ups than
 one. Who misses somebody's packets asks by TCP, which repeats what is lost on the way; the answer is a heartbeat again.
@@ -73,6 +73,7 @@ class Exchange:
         key: Callable[[], bytes],
         on_listened: Callable[[], None],
         clock: Callable[[], float] = boottime,
+        leader: Callable[[], str] = lambda: "",
     ) -> None:
         """key: the cluster's, asked each time. on_listened: called four times a second, and must not take long."""
         self._sockets = sockets
@@ -80,6 +81,7 @@ class Exchange:
         self._key = key
         self._on_listened = on_listened
         self._clock = clock
+        self._leader = leader
         self.refused = 0
         """How many packets were not signed with the cluster's key."""
         self._stop = threading.Event()
@@ -111,7 +113,7 @@ class Exchange:
         self._receive(now)
         self._hearing.listened(now)
         packet = seal(self._hearing.next_beat(), self._key())
-        for address in self._hearing.addresses():
+        for address in self._hearing.addresses(self._leader()):
             with suppress(OSError, ValueError):  # no way there, or its address is none: the others get theirs
                 self._sockets.udp.sendto(packet, endpoint(address))
         self._on_listened()

@@ -1,16 +1,18 @@
 """Whom a member hears, and since when not: bookkeeping on values; every time comes in with the call.
 
 A listener that stood still has missed what was said: silence counts only from when it listens again.
+In a large cluster a member hears only its peers on the ring; the leader learns of the others from reports.
 """
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable
-from dataclasses import dataclass
-from math import isfinite
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from math import inf, isfinite
 
-from hamgr.heartbeat.message import MAX_REPORTS, Heartbeat
+from hamgr.heartbeat.message import Heartbeat
+from hamgr.heartbeat.ring import Ring
 
 INTERVAL_S = 0.25
 """Each member sends a heartbeat, and reads those of the others, so often."""
@@ -18,7 +20,6 @@ SUSPECT_S = 0.6
 """A member that was not heard for so long is asked, and reported to the others."""
 _STOOD_STILL_S = 1.0
 _REPORTS_LAST_S = 1.0
-_OLD_NEWS_S = 10.0  # of a silence: its lease has told of that
 _FORGET_S = 60.0  # then a process with a lower number is believed as well: etcd was restored from a backup
 
 
@@ -29,6 +30,7 @@ class _Heard:
     beat: Heartbeat
     at: float
     lived_at: float
+    expected_since: float = -inf
 
 
 class Hearing:
@@ -40,6 +42,9 @@ class Hearing:
         self._lock = threading.Lock()
         self._heard: dict[str, _Heard] = {}
         self._addresses: dict[str, str] = {}
+        self._ring = Ring([node])
+        self._reported: dict[str, float] = {}
+        self._peers: frozenset[str] = frozenset()
         self._looked = self._listening_since = float("-inf")
 
     def introduce(self, addresses: Iterable[tuple[str, str]]) -> None:
@@ -47,13 +52,36 @@ class Hearing:
         with self._lock:
             known = {node: address for node, address in addresses if node != self._me.node and address}
             heard = {node: found for node, found in self._heard.items() if self._looked - found.at < _FORGET_S}
+            if not self._ring.is_full_mesh:  # former members must not take the places of live peers
+                heard = {n: found for n, found in heard.items() if n in known or self._silent_s(found) < SUSPECT_S}
             self._heard = heard
             self._addresses = known | {node: found.beat.address for node, found in heard.items()}
+            self._arrange_ring()
 
-    def addresses(self) -> tuple[str, ...]:
-        """To whom heartbeats are sent."""
+    def _arrange_ring(self) -> None:
+        self._ring = Ring([self._me.node, *self._addresses])
+        before, self._peers = self._peers, self._ring.find_peers(self._me.node)
+        for node in self._peers - before:  # it owed us no heartbeats until now
+            if found := self._heard.get(node):
+                self._heard[node] = replace(found, expected_since=self._looked)
+
+    def addresses(self, leader: str = "") -> tuple[str, ...]:
+        """To whom heartbeats are sent: the peers, and the leader while there is a silence to report."""
         with self._lock:
-            return tuple(self._addresses.values())
+            receivers = self._peers | {leader} if self._me.silent else self._peers
+            return tuple(address for node, address in self._addresses.items() if node in receivers)
+
+    @property
+    def is_full_mesh(self) -> bool:
+        return self._ring.is_full_mesh
+
+    def is_distant(self, node: str) -> bool:
+        """Whether a member sends its heartbeats to others only."""
+        return node in self._addresses and node not in self._peers
+
+    def find_voters(self, node: str, others: Collection[str]) -> Collection[str]:
+        """Return who decides on a node's silence: the other nodes, or in a large cluster its peers and this member."""
+        return others if self.is_full_mesh else self._ring.find_peers(node) | {self._me.node}
 
     def address_of(self, node: str) -> str:
         """Where a member takes heartbeats; empty: not known."""
@@ -71,7 +99,10 @@ class Hearing:
             if last is not None and beat.number <= last.beat.number and at - last.at < _FORGET_S:
                 return False
             self._heard[beat.node] = _Heard(beat, at, self._looked if asked_at is None else asked_at)
+            is_new = beat.node not in self._addresses
             self._addresses[beat.node] = beat.address
+            if is_new:
+                self._arrange_ring()
             return True
 
     def listened(self, now: float) -> None:
@@ -80,6 +111,7 @@ class Hearing:
             if now - self._looked > _STOOD_STILL_S:
                 self._listening_since = now
             self._looked = now
+            self._reported = self._collect_reports()
 
     def next_beat(self) -> Heartbeat:
         """What is to be sent now."""
@@ -89,33 +121,47 @@ class Hearing:
             return self._me
 
     def _missed(self) -> dict[str, float]:
-        """Who hears nobody may be deaf, and who misses many as well: then it says nothing about the others."""
-        silent = {node: self._silent_s(found) for node, found in self._heard.items()}
+        """Who hears nobody may be deaf: then it says nothing about the others."""
+        silent = self._measure_peers()
         missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}
-        if len(missed) == len(silent):
-            return {}
-        if len(missed) > MAX_REPORTS:  # an autoscaler has removed many, say
-            missed = {node: seconds for node, seconds in missed.items() if seconds < _OLD_NEWS_S}
-        return missed if len(missed) <= MAX_REPORTS else {}
+        return {} if len(missed) == len(silent) else missed
+
+    def _measure_peers(self) -> dict[str, float]:
+        return {node: self._silent_s(found) for node, found in self._heard.items() if node in self._peers}
+
+    def _collect_reports(self) -> dict[str, float]:
+        """Return the longest silence reported just now for each distant member."""
+        reported: dict[str, float] = {}
+        for found in (each for each in self._heard.values() if self._looked - each.at < _REPORTS_LAST_S):
+            for node in filter(self.is_distant, found.beat.silent):
+                reported[node] = max(found.beat.silent[node], reported.get(node, 0.0))
+        return reported
+
+    def _measure(self, node: str) -> float | None:
+        found = self._heard.get(node)
+        if not self.is_distant(node):
+            return None if found is None else self._silent_s(found)
+        return min(self._reported.get(node, 0.0), inf if found is None else self._silent_s(found))
 
     def suspects(self) -> tuple[str, ...]:
         """The members that were heard and are not any more."""
         with self._lock:
-            return tuple(node for node, found in self._heard.items() if self._silent_s(found) >= SUSPECT_S)
+            return tuple(
+                node for node in {**self._heard, **self._reported} if (self._measure(node) or 0.0) >= SUSPECT_S
+            )
 
     def silent_s(self, node: str) -> float | None:
-        """For how long we have listened to a member and heard nothing; None: it was never heard."""
+        """For how long we, or a distant member's peers, have listened and heard nothing; None: it was never heard."""
         with self._lock:
-            found = self._heard.get(node)
-            return None if found is None else self._silent_s(found)
+            return self._measure(node)
 
     def silences(self) -> dict[str, float]:
-        """`silent_s` of each member that was ever heard."""
+        """`silent_s` of each peer that was ever heard."""
         with self._lock:
-            return {node: self._silent_s(found) for node, found in self._heard.items()}
+            return self._measure_peers()
 
     def _silent_s(self, found: _Heard) -> float:
-        return max(0.0, self._looked - max(found.at, self._listening_since))
+        return max(0.0, self._looked - max(found.at, found.expected_since, self._listening_since))
 
     def lived_at(self, node: str) -> float | None:
         """The latest moment at which a member lived for certain; None: no heartbeat of it says."""

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 MAX_REPORTS = 16
-"""Who misses more members than these is more likely to be deaf; and a heartbeat has to fit in one packet."""
+"""A heartbeat has to fit in one packet."""
 _MAC_BYTES = 16
 
 

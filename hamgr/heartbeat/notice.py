@@ -105,6 +105,7 @@ class Notice:
         if silent_s is None or silent_s < _ASK_ETCD_FROM_S:
             return False
         self._begin("etcd", node, self._ask_etcd, _ASK_ETCD_AGAIN_S)
+        others = self._hearing.find_voters(node, others)
         evidence = Evidence(
             silent_s=silent_s,
             reports=len(self._hearing.reporters(node, self._silence_s).intersection(others)),
@@ -132,6 +133,8 @@ class Notice:
 
     def heard_since(self, node: str, id: str, since: float) -> bool | None:
         """Whether the process with this member key was heard since then; None: it was never heard at all."""
+        if self._hearing.is_distant(node):
+            return not self.suspects(node)
         at = self._hearing.last_heard(node, id)
         return None if at is None else at > since
 

@@ -38,4 +38,6 @@ def test_many_that_have_left_a_while_ago_keep_nobody_from_reporting_a_crash() ->
         for node in ("n2", "n3") if beat <= 52 else ("n3",):
             hearing.note(Heartbeat(node, "id", "boot", 1, beat, "there:1"), now)
         hearing.listened(now)
+        if beat == 40:  # the daemon reads the members again while a peer is silent
+            hearing.introduce([("n2", "there:1"), ("n3", "there:1")])
     assert hearing.next_beat().silent == {"n2": 2.0}
