@@ -7,7 +7,8 @@ from typing import Any
 
 WAITS = "waits"
 SHARED = "shared"  # its disk is another resource's
-CORDONED = "cordoned"
+CORDONED = "cordoned"  # or tainted for removal by an autoscaler
+EVACUATED = "evacuated"  # unlike the other bans, it also moves what runs well
 TAINTED = "tainted"
 ABSENT = "absent"
 NO_DRIVER = "no-driver"

@@ -17,6 +17,13 @@ CLOUD_SHUTDOWN = "node.cloudprovider.kubernetes.io/shutdown"
 CSI_NODE_IDS = "csi.volume.kubernetes.io/nodeid"
 """By this annotation a kubelet names the CSI drivers that have registered with it (pkg/volume/csi/nodeinfomanager)."""
 
+_REMOVAL_TAINTS = (
+    "ToBeDeletedByClusterAutoscaler",
+    "karpenter.sh/disrupted",
+    "karpenter.sh/disruption",  # before Karpenter 1.0
+    "cloud.google.com/impending-node-termination",
+)
+
 _JOINING_S = 60.0  # from a Node's creation until it is Ready, which needs its network plugin
 
 # How kubelets put it (pkg/kubelet/runtime.go).
@@ -106,6 +113,11 @@ def taints(node: Mapping[str, Any]) -> list[Obj]:
 def has_taint(node: Mapping[str, Any], key: str) -> bool:
     """Whether a taint of that key is there, whatever its value and effect."""
     return any(taint.get("key") == key for taint in taints(node))
+
+
+def find_removal_taint(node: Mapping[str, Any]) -> str:
+    """Return the key of a taint that announces the node's removal, or an empty string."""
+    return next((key for key in _REMOVAL_TAINTS if has_taint(node, key)), "")
 
 
 class LeaseAges:

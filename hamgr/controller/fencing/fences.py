@@ -119,6 +119,8 @@ class Fences:
         config, self._unusable = fencing_config(fencing, nodes, namespace)
         if config != self._config or not self._fencers:
             self._config = config
+            if not self.running:  # each change of the node set makes a fencer; its idle threads end with it
+                del self._fencers[:-1]
             self._fencers.append(self._make_fencer(config))  # earlier ones end what they have begun
             self._watch_devices()
         self._unusable += open_secrets(fencing)

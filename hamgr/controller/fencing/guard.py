@@ -22,6 +22,7 @@ class FenceGuard:
         """doomed: why the fence of a node has to wait for the sake of a disk there; empty: it need not."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
+        self._observations = parts.observations
         self._now = parts.now
         self._store = store
         self._cache = cache
@@ -45,12 +46,17 @@ class FenceGuard:
         )
         if self._cluster_state.membership(node) is MembershipState.LOST:  # a broken resource must not delay a failover
             past = (record for record in past if not (record.failed_resources and record.fenced_whole_node))
+        fences = [_past(r, now) for r in past if r.target.pods is None and not _is_to_come(r, now)]
+        lost = {name for name in nodes if self._cluster_state.membership(name) is MembershipState.LOST}
+        # A scale-down is neither a partition nor a storm of fences.
+        deleted = self._observations.take_inventory({*nodes, *(fence.node for fence in fences)}).deleted
+        removed = deleted & lost.union(self._cluster.leaving)
         view = GuardView(
             node,
             *self._staleness_s(),
-            total=len(nodes),
-            bad=sum(self._cluster_state.membership(name) is MembershipState.LOST for name in nodes),
-            past=[_past(r, now) for r in past if r.target.pods is None and not _is_to_come(r, now)],
+            total=len(nodes) - len(removed),
+            bad=len(lost - removed),
+            past=[fence for fence in fences if fence.node == node or deleted.isdisjoint((node, fence.node))],
             maintenance=self._cluster.options().maintenance,
             node_maintenance=self._cluster.in_maintenance(node),
             changed_s=now - changed_at,

@@ -20,12 +20,21 @@ class LeavingNodes:
         self._observations = parts.observations
         self._recorder = parts.recorder
         self._now: Callable[[], float] = parts.now
+        self._announced: tuple[str, ...] = ()
 
     def announce(self) -> None:
-        """Say which nodes leave; a new configuration was applied."""
-        for node in self._cluster.leaving:
-            text = f"node {node} is not in the cluster file any more: it is emptied, then forgotten"
-            self._recorder.emit("node_leaving", text, node=node)
+        """Emit an event for each node that has begun to leave."""
+        before, self._announced = self._announced, self._cluster.leaving
+        for node in (each for each in self._announced if each not in before):
+            self._recorder.emit("node_leaving", f"{self.describe(node)}: it is emptied, then forgotten", node=node)
+
+    def describe(self, node: str) -> str:
+        """Say why a node leaves."""
+        if self._cluster.file is None or self._cluster.file.node_selector is None:
+            return f"node {node} is not in the cluster file any more"
+        if self._observations.node_object(node) is None:
+            return f"node {node} was deleted in Kubernetes"
+        return f"node {node} no longer matches the node selector"
 
     def forget_emptied(self) -> None:
         """Once nothing is under way or left to be done: drop the leaving nodes that nothing runs on."""

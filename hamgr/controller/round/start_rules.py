@@ -14,6 +14,7 @@ from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
 from hamgr.kube.nodes import drivers_of
 from hamgr.planner.placement.containment import find_backed_off
+from hamgr.planner.placement.evacuation import find_evacuations
 from hamgr.planner.placement.node_bans import (
     fence_rules,
     kubelet_rules,
@@ -75,6 +76,7 @@ class StartRules:
         """Return all bans. The planner lifts those that would leave a resource without a node."""
         cib = self._cluster.cib(ruled=False)
         kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
+        kept_off += tuple(find_evacuations(cib, kept_off, self._node_objects(), int(self._now())))
         kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
         kept_off += kubelet_rules(cib, self._without_kubelet())
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}

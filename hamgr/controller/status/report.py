@@ -17,7 +17,7 @@ from hamgr.cib import history
 from hamgr.cluster.fence_targets import claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import CLOSED, NO_DRIVER, NO_FENCE, SHARED, WAITS
+from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, WAITS
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
@@ -421,8 +421,8 @@ class Reporter:
         """What is not started for the time being, or not on some node."""
         nodes: dict[str, list[str]] = {}
         for rule in self._cluster_state.rules:
-            if rule.code in (SHARED, NO_DRIVER, CLOSED, NO_FENCE):
-                continue  # the first two have findings of their own, and the last two ban no node
+            if rule.code in (SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
+                continue  # the first three have other findings, and the last two ban no node
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)
@@ -448,7 +448,7 @@ class Reporter:
     def _nodes_that_leave(self) -> Iterator[Finding]:
         for node in self._cluster.leaving:
             why = self._leaving_nodes.why_kept(node) or "it is about to be forgotten"
-            text = f"node {node} is not in the cluster file any more and is kept in standby: {why}"
+            text = f"{self._leaving_nodes.describe(node)} and is kept in standby: {why}"
             yield Finding("node-leaving", text, node=node)
 
     def _configured_members(self) -> list[str]:

@@ -3,7 +3,7 @@
 A resource that waits for an object is started nowhere before that is there; a cordoned node, or one that lacks its
 CSI driver or a kubelet that works, is not started on while another can. They are recorded, so that the next leader and
 `hamgr simulate --live` see the same, and they hold for starts alone: an instance that runs well stays where it is.
-Only the promoted role leaves a cordoned node, which is how `kubectl drain` begins. Pure.
+The promoted role leaves a cordoned node, and so does what `evacuation` selects. Pure.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from hamgr.cluster.node_rules import (
     BEING_FENCED,
     CLOSED,
     CORDONED,
+    EVACUATED,
     INCOMPLETE,
     NO_DRIVER,
     NO_FENCE,
@@ -38,6 +39,7 @@ from hamgr.cluster.templates import spec_in
 from hamgr.cluster.tree import is_unique, primitives, tree
 from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
+from hamgr.kube.nodes import find_removal_taint
 from hamgr.kube.objects import listed_in
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
@@ -98,7 +100,7 @@ def _promoted_elsewhere(clone: Clone, cordoned: Collection[str], states: Sequenc
 def is_ours(constraint_id: str) -> bool:
     """Whether a constraint is one that `apply_node_rules` has made."""
     return (
-        constraint_id.startswith(tuple(f"{code}-" for code in (WAITS, SHARED, INCOMPLETE, *_SOFT)))
+        constraint_id.startswith(tuple(f"{code}-" for code in (WAITS, SHARED, INCOMPLETE, EVACUATED, *_SOFT)))
         and "-on-" in constraint_id
     )
 
@@ -193,6 +195,8 @@ def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[
     """Why Kubernetes' scheduler would put no pod with these tolerations on a node: code and phrase; None: it would."""
     if node is None:
         return ABSENT, f"node {name} has no Node object in Kubernetes"
+    if removal := find_removal_taint(node):  # a toleration does not keep the machine
+        return CORDONED, f"node {name} is about to be removed (taint {removal})"
     spec = node.get("spec") or {}
     unschedulable = {"key": _UNSCHEDULABLE, "effect": "NoSchedule"}
     if spec.get("unschedulable") and not _tolerated(unschedulable, tolerations):
@@ -224,7 +228,7 @@ def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primiti
     """Whether a resource stays on a node in spite of a rule. A disk without its pod does not keep it with a kubelet
     that will not start that pod, nor where the pod has failed, or gone during its start, and Kubernetes would not put
     it."""
-    if state is None or not runs_well(state, {leaf.id for leaf in leaves}):
+    if rule.code == EVACUATED or state is None or not runs_well(state, {leaf.id for leaf in leaves}):
         return False
     if rule.code not in (*_KEPT_OFF, NO_KUBELET):
         return True

@@ -14,7 +14,7 @@ from hamgr.executor.sets import promotion_score
 from hamgr.planner.draft import Draft
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.placement.containment import find_unfenceable_failures
-from hamgr.planner.placement.node_bans import relax_bans
+from hamgr.planner.placement.evacuation import settle_bans
 from hamgr.planner.placement.parked_pods import ParkedPods
 from hamgr.planner.placement.partial_instances import find_partial_instance_bans
 from hamgr.planner.placement.spread import close_unusable_nodes
@@ -42,7 +42,7 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
     plan, now = draft.plan, draft.snapshot.now
     assemble = partial(assembler.assemble, draft.configured.cib, plan.records)
     bare = assemble(())
-    rules = close_unusable_nodes(bare, relax_bans(bare, rules, now), plan.records.rules, now)
+    rules = close_unusable_nodes(bare, settle_bans(bare, rules, now), plan.records.rules, now)
     cib = assemble(rules) if rules else bare
     if further := tuple(find_partial_instance_bans(cib, now)):
         rules += further
