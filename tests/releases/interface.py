@@ -1,0 +1,89 @@
+"""Prints the interface of the importable hamgr, one item a line. It also runs under earlier releases."""
+
+import contextlib
+import importlib
+import inspect
+import io
+import re
+import typing
+from pathlib import Path
+
+import click
+from pydantic import BaseModel
+
+from hamgr.cli import group
+from hamgr.cli import main as cli
+from hamgr.daemon import main as daemon
+from hamgr.daemon.settings import Settings
+
+AGENT_API = {
+    "hamgr.executor.agent": ("ActionContext", "ActionResult", "ActionTimeout", "Agent"),
+    "hamgr.executor.metadata": ("Action", "Capabilities", "Metadata", "Parameter"),
+    "hamgr.executor.ocf": ("Ocf",),
+    "hamgr.executor.sets": ("PROMOTED", "READS", "STATE", "UNPROMOTED", "Peer", "SharedRecord", "promotion_score"),
+    "hamgr.kube.gateway": ("Kube",),
+    "hamgr.kube.objects": ("NODE", "POD", "labels_of", "name_of"),
+}
+
+
+def list_commands(command, path):
+    yield f"verb {path}"
+    for option in command.params:
+        if isinstance(option, click.Option):
+            yield from (f"flag {path} {flag}" for flag in (*option.opts, *option.secondary_opts))
+    if isinstance(command, click.Group):
+        ctx = click.Context(command)
+        for name in command.list_commands(ctx):
+            if name != "simulate":
+                yield from list_commands(command.get_command(ctx, name), f"{path} {name}")
+
+
+def list_flags_in_help(main, path):
+    with contextlib.redirect_stdout(io.StringIO()) as text, contextlib.suppress(SystemExit):
+        main([*path.split()[1:], "--help"])
+    for options in re.findall(r"^ {1,6}(-\S.*?)(?:  |$)", text.getvalue(), re.MULTILINE):
+        yield from (f"flag {path} {flag}" for flag in re.findall(r"(?<![\w-])--?[a-zA-Z][\w-]*", options))
+
+
+def list_settings(model, prefix=""):
+    for name, field in model.model_fields.items():
+        key = prefix + (field.alias or name)
+        yield f"setting {key}"
+        for kind in (field.annotation, *typing.get_args(field.annotation)):
+            if inspect.isclass(kind) and issubclass(kind, BaseModel):
+                yield from list_settings(kind, f"{key}.")
+
+
+def list_metrics():
+    for file in Path(daemon.__file__).parent.glob("*.py"):
+        yield from (f"metric {name}" for name in re.findall(r'"(hamgr_\w+)"', file.read_text()))
+
+
+def list_python(value, path):
+    yield f"python {path}"
+    if inspect.isfunction(value):
+        for position, one in enumerate(inspect.signature(value).parameters.values()):
+            yield f"python {path}({one.name})"
+            if one.kind is one.POSITIONAL_OR_KEYWORD:
+                yield f"python {path}({one.name} at {position})"
+    elif inspect.isclass(value):
+        for name, member in vars(value).items():
+            if name == "__init__" or not name.startswith("_"):
+                yield from list_python(getattr(member, "__func__", member), f"{path}.{name}")
+
+
+def list_interface():
+    yield from list_commands(group.hamgr, "hamgr")
+    yield from list_flags_in_help(cli.main, "hamgr simulate")
+    yield from list_flags_in_help(daemon.main, "hamgrd")
+    yield from list_settings(Settings)
+    yield from list_metrics()
+    for module, names in AGENT_API.items():
+        if (Path(cli.__file__).parents[2] / f"{module.replace('.', '/')}.py").exists():
+            members = vars(importlib.import_module(module))
+            for name in members.keys() & names:
+                yield from list_python(members[name], f"{module}.{name}")
+
+
+if __name__ == "__main__":
+    print("\n".join(sorted(set(list_interface()))))

@@ -1,0 +1,43 @@
+"""A rolling upgrade from the last release, with that release's RBAC and a writing client."""
+
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from fixtures import live_cluster
+from fixtures.releases import install_release
+
+from hamgr import __version__
+
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
+
+
+@pytest.fixture
+def old(tmp_path, monkeypatch):
+    monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release("06257755", tmp_path)))
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
+    monkeypatch.setattr(live_cluster, "RIGHTS", tmp_path / "source/config/rbac.yaml")
+    cluster = live_cluster.LiveCluster(tmp_path, hamgrd_module="fixtures.switchable_daemon")
+    try:
+        yield cluster.up()
+    finally:
+        cluster.down()
+
+
+def test_the_database_keeps_running_and_fails_over_afterwards(old):
+    assert {node.version for node in old.status().nodes} == {"0.1.0"}
+    pod, leader = old.identity(), old.leader()
+    with old.writing("upgrade") as writer:
+        for node in sorted(old.sandbox.node_names, key=leader.__eq__):
+            (old.sandbox.layout.node(node) / "upgraded").touch()
+            os.kill(old.sandbox.host(node).service("hamgrd"), signal.SIGTERM)
+            old.wait(lambda node=node: old.node(node).version == __version__)
+            old.await_whole()
+            old.await_more(writer)
+        assert old.hamgr("doctor").returncode == 0
+        assert (old.identity(), old.fences(), old.status().failed) == (pod, [], ())
+        host = old.host()
+        old.sandbox.crash(host)
+        old.wait(lambda: old.moved_from(host))
+    assert [request for request in old.requests_of_hamgr() if not request["allowed"]] == []
