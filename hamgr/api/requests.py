@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, fields, replace
 from typing import Any, ClassVar, Generic, TypeVar, cast
 
 from hamgr.api.exits import Exit
+from hamgr.api.status import CRITICAL, Finding
 from hamgr.api.wire import ADDED, from_value
 
 VERSION = 1
@@ -317,6 +318,37 @@ class CheckDisks(Request[DiskFindings]):
     only_asks = True
     answer = DiskFindings
     text: str
+
+
+@dataclass(frozen=True, slots=True)
+class CheckResult:
+    name: str
+    findings: tuple[Finding, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """The result of each check of `hamgr doctor`."""
+
+    checks: tuple[CheckResult, ...]
+
+    @property
+    def findings(self) -> list[Finding]:
+        return [finding for check in self.checks for finding in check.findings]
+
+    @property
+    def passed(self) -> bool:
+        return all(finding.severity != CRITICAL for finding in self.findings)
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnose(Request[Diagnosis]):
+    """Checks whether a failover would work. text: a cluster file; empty: the current one."""
+
+    kind = "diagnose"
+    only_asks = True
+    answer = Diagnosis
+    text: str = ""
 
 
 @dataclass(frozen=True, slots=True)

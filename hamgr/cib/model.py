@@ -118,9 +118,12 @@ class Footprint:
     image: str = ""  # the image of its pod's only container
     address: str = ""  # an IP address that it adds to the node
     processes: bool = False  # whether it runs processes on the node outside a pod
+    service: str = ""  # a Service whose clients it directs
 
 
-DEFAULT_FOOTPRINT = Footprint("namespace", "claim", "shared_claims", "template", "template_from", "image")
+DEFAULT_FOOTPRINT = Footprint(
+    "namespace", "claim", "shared_claims", "template", "template_from", "image", service="service"
+)
 """For agents that declare none, and for records of hamgr 0.1.0."""
 
 

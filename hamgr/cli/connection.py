@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     import click
 
     from hamgr.fencer.devices.programs import Programs
+    from hamgr.kube.connection import KubeConfig
     from hamgr.kube.gateway import Kube
     from hamgr.store.config import StoreConfig
     from hamgr.store.store import Store
@@ -39,6 +40,7 @@ class Target:
     endpoints: tuple[str, ...] = ()
     cluster: str = ""
     open: Callable[[], Store] | None = None
+    kubernetes: KubeConfig | None = None  # as given to `kubectl hamgr`
 
 
 def target(ctx: click.Context) -> Target:
@@ -98,7 +100,7 @@ def open_kube(target: Target) -> Kube:
 
     settings, base = _settings(target)
     section = _mapping(settings, "kubernetes")
-    return Kube(KubeConfig(_path(section, "kubeconfig", base), _text(section, "context") or ""))
+    return Kube(target.kubernetes or KubeConfig(_path(section, "kubeconfig", base), _text(section, "context") or ""))
 
 
 def web_settings(target: Target) -> tuple[str, Path | None]:

@@ -17,7 +17,7 @@ from hamgr import __version__
 from hamgr.api.exits import Exit
 from hamgr.cli.connection import ENV_CONFIG, Target, resolve
 from hamgr.cli.exits import CommandError
-from hamgr.cli.verbs import ELSEWHERE, SANDBOX_SUMMARY, SIMULATE_SUMMARY, VERBS
+from hamgr.cli.verbs import ELSEWHERE, SANDBOX_SUMMARY, SIMULATE_SUMMARY, TASKS, VERBS
 
 _COLLECT_AFTER = 50_000  # new objects: many commands import as many as that only when they run
 _NO_SANDBOX = (
@@ -67,8 +67,12 @@ class LazyGroup(click.Group):
         rows = [(name, summary) for name, (_, _, summary) in VERBS.items()]
         rows += [(name, verb.summary) for name, (_, verb) in _orders().items()]
         rows += [("sandbox", SANDBOX_SUMMARY), ("simulate", SIMULATE_SUMMARY)]
-        with formatter.section("Commands"):
-            formatter.write_dl(sorted(rows))
+        summaries = dict(rows)
+        for task, names in TASKS.items():
+            with formatter.section(task):
+                formatter.write_dl([(name, summaries.pop(name)) for name in names.split()])
+        with formatter.section("Other commands"):
+            formatter.write_dl(sorted(summaries.items()))
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -111,6 +115,8 @@ def _sandbox() -> click.Command:
 @click.pass_context
 def hamgr(ctx: click.Context, config: Path | None) -> None:
     """Keep single-instance applications running on Kubernetes, one writer at a time.
+
+    Start with `hamgr doctor`, then `hamgr adopt deployment/NAME` and `hamgr status`.
 
     Exit codes: 0 done, 1 failed, 64 wrong usage, 66 file missing, 68 no such node, 69 etcd unreachable,
     77 not permitted, 78 wrong configuration, 105 no such object, 124 no answer in time.

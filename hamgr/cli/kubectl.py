@@ -1,7 +1,7 @@
 """`kubectl hamgr ...`: the program `kubectl-hamgr`, which kubectl finds on the PATH.
 
-Where settings for etcd are at hand it is `hamgr`. Elsewhere it reads what the leader has published in Kubernetes, with
-kubectl's own kubeconfig and rights.
+With settings for etcd at hand it is `hamgr`. Otherwise it reaches etcd through a hamgrd pod. Users who may not run
+commands there can read what the leader has published in a ConfigMap.
 """
 
 from __future__ import annotations
@@ -9,23 +9,25 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import ExitStack, closing
+from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from hamgr.cli.connection import DEFAULT_CONFIG, ENV_CLUSTER, ENV_CONFIG, ENV_ENDPOINTS, Target
+from hamgr.cli.exits import CommandError
 from hamgr.cli.group import complain, run
 from hamgr.cli.published import read_published
+from hamgr.cli.tunnel import Tunnel, find_relay_pods
 from hamgr.kube.connection import KubeConfig
-
-if TYPE_CHECKING:
-    from hamgr.store.store import Store
+from hamgr.store.store import Store
 
 NAMESPACE = "hamgr-system"
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
-_OPTIONS["--cluster"] = "cluster"
+_OPTIONS |= {"--cluster": "cluster", "--hamgr-namespace": "namespace"}
+_ABOUT_WORKLOADS = ("adopt", "release")
 _HELP = """\
-kubectl's options: --context, --kubeconfig, -n/--namespace (hamgr's own: hamgr-system), and --cluster where there are
-several. They may stand anywhere.
+Options of the plugin, allowed anywhere: --context, --kubeconfig, --cluster (if there are several) and --hamgr-namespace
+(default: hamgr-system). -n/--namespace means the workload's namespace for adopt and release, and otherwise hamgr's.
 """
 
 
@@ -42,12 +44,29 @@ def main(argv: Sequence[str] | None = None) -> int:
     has_etcd = os.environ.get(ENV_CONFIG) or os.environ.get(ENV_ENDPOINTS) or DEFAULT_CONFIG.exists()
     if has_etcd and not given:
         return run(rest)
-    return run(rest, Target(open=lambda: _open(given)))
+    config = KubeConfig(Path(given["kubeconfig"]) if "kubeconfig" in given else None, given.get("context", ""))
+    namespace, cluster = given.get("namespace", NAMESPACE), given.get("cluster") or os.environ.get(ENV_CLUSTER, "")
+
+    @cache
+    def open_tunnel() -> Tunnel | None:
+        pods = find_relay_pods(config, namespace)
+        try:
+            return stack.enter_context(closing(Tunnel(config, namespace, pods, cluster))) if pods else None
+        except CommandError as error:
+            complain(f"{error}. Using the last published state", error.code)
+            return None
+
+    def open_store() -> Store:
+        tunnel = open_tunnel()
+        return Store(tunnel.store_config) if tunnel else read_published(config, namespace, cluster)
+
+    with ExitStack() as stack:
+        return run(rest, Target(open=open_store, kubernetes=config))
 
 
 def parted(arguments: list[str]) -> tuple[dict[str, str], list[str]]:
-    """kubectl's options, and the command line of `hamgr`. Raises ValueError."""
-    given: dict[str, str] = {}
+    """Split a command line into the plugin's options and the arguments of `hamgr`. Raises ValueError."""
+    options: dict[str, str] = {}
     rest: list[str] = []
     while arguments:
         word = arguments.pop(0)
@@ -55,17 +74,12 @@ def parted(arguments: list[str]) -> tuple[dict[str, str], list[str]]:
         if name not in _OPTIONS:
             rest.append(word)
         elif equals or arguments:
-            given[_OPTIONS[name]] = value if equals else arguments.pop(0)
+            options[name] = value if equals else arguments.pop(0)
         else:
             raise ValueError(f"{name} wants a value")
-    return given, rest
-
-
-def _open(given: dict[str, str]) -> Store:
-    kubeconfig = Path(given["kubeconfig"]) if "kubeconfig" in given else None
-    config = KubeConfig(kubeconfig, given.get("context", ""))
-    cluster = given.get("cluster") or os.environ.get(ENV_CLUSTER, "")
-    return read_published(config, given.get("namespace", NAMESPACE), cluster)
+    if rest and rest[0] in _ABOUT_WORKLOADS:
+        rest += [f"--namespace={options.pop(name)}" for name in ("-n", "--namespace") if name in options]
+    return {_OPTIONS[name]: value for name, value in options.items()}, rest
 
 
 if __name__ == "__main__":

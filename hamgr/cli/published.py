@@ -98,7 +98,6 @@ class PublishedStore(Store):
 
     def _refuse(self) -> NoReturn:
         raise StoreUnavailable(
-            "through Kubernetes this can only be read: status, incident, events, fence history. For all else name etcd "
-            "(HAMGR_CONFIG or HAMGR_ETCD_ENDPOINTS), or run `hamgr` on a node, or in a pod of hamgr's DaemonSet: "
-            "`kubectl -n hamgr-system exec -it daemonset/hamgr -- hamgr ...`"
+            "the published state can only be read: status, incident, events, fence history. Other commands need the "
+            "right to list and `kubectl exec` into a ready hamgrd pod, or etcd's address in HAMGR_CONFIG"
         )

@@ -31,6 +31,7 @@ class Holdings:
     image: str = ""
     address: str = ""
     processes: bool = False
+    service: str = ""
 
     @classmethod
     def fill(cls, declared: Footprint, params: Mapping[str, str]) -> Holdings:
@@ -43,6 +44,7 @@ class Holdings:
             params.get(declared.image, ""),
             params.get(declared.address, ""),
             declared.processes,
+            params.get(declared.service, ""),
         )
 
     @property

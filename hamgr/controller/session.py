@@ -40,6 +40,7 @@ from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
 from hamgr.controller.status.activity import ActivityPublisher
+from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
 from hamgr.fencer.history import EtcdRecords
@@ -135,14 +136,18 @@ class LeaderSession:
             end_pod=self._background.endings.end,
         )
         self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
+        self._checkup = Checkup(parts, deps, workloads, submit)
         self._reporter = Reporter(
             *(parts, self._leader, leadership, deps.cache, self._parking.wanted),
             submit=self._reports.submit,
             outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
+            notices=lambda: self._checkup.notices,
             not_parked=self._parking.refusals,
         )
-        handlers = RequestHandlers(parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags)
+        handlers = RequestHandlers(
+            parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags, self._checkup.diagnose
+        )
         self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
         self._watches: list[Watch] = []
         self._namespaces: frozenset[str] = frozenset()  # of resources and their monitors, for other threads
@@ -197,6 +202,7 @@ class LeaderSession:
             yield Finding("config-map", f"{why}. What is in force stays")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
+        yield from self._checkup.findings
         yield from self._parking.findings()
         yield from self._background.images.findings()
 
@@ -283,6 +289,7 @@ class LeaderSession:
             self._parking.advance,
             self._pull_images,
             self._disk_care.advance,
+            self._checkup.advance,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=news),
         )

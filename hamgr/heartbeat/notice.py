@@ -131,6 +131,10 @@ class Notice:
         at = self._hearing.lived_at(node)
         return None if at is None else self._clock() - at
 
+    def was_never_heard(self, node: str) -> bool:
+        """Whether a member owes this one heartbeats, and none has arrived."""
+        return not self._hearing.is_distant(node) and self._hearing.lived_at(node) is None
+
     def heard_since(self, node: str, id: str, since: float) -> bool | None:
         """Whether the process with this member key was heard since then; None: it was never heard at all."""
         if self._hearing.is_distant(node):

@@ -121,6 +121,17 @@ def _load(config: KubeConfig) -> tuple[Any, Any]:
         raise BadConfiguration(0, "BadConfiguration", f"{_described(source)} cannot be used: {error}") from error
 
 
+def find_namespace(config: KubeConfig) -> str:
+    """Return the namespace that kubectl would use. The kubeconfig must have been loaded successfully before."""
+    from kubernetes.config.kube_config import KubeConfigMerger
+
+    if (source := _source(config)) is None:
+        return "default"
+    merged = KubeConfigMerger(str(source)).config  # type: ignore[no-untyped-call]
+    context = merged["contexts"].get_with_name(config.context or merged["current-context"])
+    return str(context["context"].safe_get("namespace") or "default")
+
+
 def _source(config: KubeConfig) -> Path | None:
     """The kubeconfig to read; None: the pod's service account."""
     if config.kubeconfig is not None:

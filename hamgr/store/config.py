@@ -20,14 +20,17 @@ class Address:
     host: str
     port: int
     tls: bool
+    path: str = ""  # of a Unix socket, instead of host and port
 
     @property
     def netloc(self) -> str:
         """`host:port`, with brackets around an IPv6 address."""
+        if self.path:
+            return f"unix:{self.path}"
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     def __str__(self) -> str:
-        return f"{'https' if self.tls else 'http'}://{self.netloc}"
+        return self.netloc if self.path else f"{'https' if self.tls else 'http'}://{self.netloc}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +106,8 @@ class StoreConfig:
 
 
 def _parse_endpoint(text: str) -> Address:
+    if text.startswith("unix:///"):
+        return Address("", 0, tls=False, path=text.removeprefix("unix://"))
     hint = "write it as https://HOST:PORT or http://HOST:PORT"
     try:
         url = urlsplit(text if "://" in text else f"http://{text}")

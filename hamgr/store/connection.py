@@ -76,7 +76,7 @@ class Endpoint(etcd3.Endpoint):  # type: ignore[misc]
     def __init__(self, address: Address, credentials: Any, avoid_s: float) -> None:
         super().__init__(
             address.netloc.rpartition(":")[0],
-            address.port,
+            address.path or address.port,
             secure=address.tls,
             creds=credentials,
             time_retry=avoid_s,

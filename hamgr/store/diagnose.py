@@ -17,7 +17,7 @@ PROBE_TIMEOUT_S = 1.0
 
 def explain_silence(config: StoreConfig, last_words: str) -> StoreError:
     """The error to raise after the first contact failed at every member. `last_words` is gRPC's own reason."""
-    findings = [probe(config, address) for address in config.addresses]
+    findings = [probe(config, address) for address in config.addresses if not address.path]
     settings = [finding for finding in findings if isinstance(finding, StoreConfigError)]
     if settings and len(settings) == len(findings):
         return settings[0]

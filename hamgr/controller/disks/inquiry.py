@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from hamgr.api.requests import DiskFindings
 from hamgr.cib.model import Cib
 from hamgr.cluster.claims import Claim
@@ -26,7 +28,9 @@ def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
     """Problems (a second user of a disk) and notes. Raises KubeError."""
     notes: list[str] = []
     lenders = {p.id: source for p in primitives(cib) if (source := source_of(p)) is not None}
-    workloads = {source: found for source in set(lenders.values()) if (found := _workload(kube, source, notes))}
+    workloads = read_workloads(kube, cib)
+    for namespace, name in sorted(set(lenders.values()) - workloads.keys()):
+        notes.append(f"{name} in namespace {namespace} does not exist: what its template mounts is not known")
     disks: dict[Claim, tuple[Obj | None, Obj | None]] = {}
     for primitive in primitives(cib):
         for claim in claims_used(primitive, workloads, agents):
@@ -43,14 +47,15 @@ def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
     return DiskFindings(tuple(found.text for found in problems), (*notes, *(found.text for found in told)))
 
 
-def _workload(kube: Kube, source: Source, notes: list[str]) -> Obj | None:
-    namespace, told = source
-    kind, _, name = told.partition("/")
-    try:
-        return kube.get(KINDS[kind].path(name, namespace)) if kind in KINDS and name else None
-    except NotFound:
-        notes.append(f"{told} in namespace {namespace} does not exist: what its template mounts is not known")
-        return None
+def read_workloads(kube: Kube, cib: Cib) -> dict[Source, Obj]:
+    """Return those that lend their template and exist. Raises KubeError."""
+    found = {}
+    for namespace, reference in set(filter(None, map(source_of, primitives(cib)))):
+        kind, _, name = reference.partition("/")
+        if kind in KINDS and name:
+            with suppress(NotFound):
+                found[namespace, reference] = kube.get(KINDS[kind].path(name, namespace))
+    return found
 
 
 def _disk(kube: Kube, claim: Claim, resource: str, notes: list[str]) -> tuple[Obj | None, Obj | None]:

@@ -23,7 +23,7 @@ from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.fence_targets import PodTarget, find_pod
 from hamgr.cluster.membership import TEXTS, UP, MembershipState
 from hamgr.cluster.tree import tree
-from hamgr.clusterfile.load import ConfigError, load_yaml
+from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.controller.disks.inquiry import look
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
@@ -33,6 +33,7 @@ from hamgr.controller.requests.drills import Drills
 from hamgr.controller.requests.orders import Orders, doing
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.requests.replacements import Replacements
+from hamgr.doctor.checks import VOLUME_UNUSABLE
 from hamgr.executor.registry import Registry, UnknownAgent
 from hamgr.fencer.level_table import LEVELS, cluster_file_levels
 from hamgr.fencer.plan import Plan
@@ -62,11 +63,14 @@ def exit_code_of(error: KubeError) -> int:
     return Exit.NO_PERMISSION if isinstance(error, Unauthorized | Forbidden) else Exit.ERROR
 
 
+_EMPTY = "cluster: empty"
+
 Reply = (
     api.Cleaned
     | api.Cleared
     | api.Constrained
     | api.DeviceTest
+    | api.Diagnosis
     | api.DiskFindings
     | api.Done
     | api.FenceBegun
@@ -122,10 +126,12 @@ class RequestHandlers:
         store: Store | None = None,
         leadership: Leadership | None = None,
         status_lags: Callable[[], bool] = bool,
+        diagnose: Callable[[ClusterFile], api.Diagnosis] | None = None,
     ) -> None:
         """status_lags: as `Reporter.lags`."""
         self._parts = parts
         self._status_lags = status_lags
+        self._diagnose = diagnose
         self._prepare = leader.prepare_for_request
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -158,7 +164,8 @@ class RequestHandlers:
         self._handlers: Mapping[type[api.Request[Any]], Callable[[Any, str], Reply | Inquiry]] = {
             api.AskDevice: self._ask_device,
             api.Ban: self._ban,
-            api.CheckDisks: self._check_disks,
+            api.CheckDisks: self._check_file,
+            api.Diagnose: self._check_file,
             api.CheckSwitchover: lambda order, _by: Following(sets.check_switchover(parts, order)),
             api.Cleanup: self._cleanup,
             api.Clear: self._clear,
@@ -200,7 +207,7 @@ class RequestHandlers:
             order = api.read_request(request.kind, request.version, request.body)
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
-        if self._cluster.configuration is None and not isinstance(order, api.CheckDisks):
+        if self._cluster.configuration is None and not isinstance(order, api.CheckDisks | api.Diagnose):
             raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         forced = self._replacements.require_startable(order)
@@ -343,23 +350,31 @@ class RequestHandlers:
 
     # --- a file that is not applied yet ------------------------------------------------------------------------------
 
-    def _check_disks(self, order: api.CheckDisks, by: str) -> Inquiry:
-        """What a cluster file's templates and claims come to here; nothing is changed."""
-        kube = self._kube
-        if kube is None:
+    def _check_file(self, order: api.CheckDisks | api.Diagnose, by: str) -> Inquiry:
+        """Compare a cluster file with the objects in Kubernetes. Nothing is changed."""
+        kube, diagnose, applied = self._kube, self._diagnose, self._cluster.file
+        if kube is None or diagnose is None:
             raise Refusal("the leader has no Kubernetes to ask", Exit.UNAVAILABLE)
         records = self._cluster_state.records
         inventory = self._observations.take_inventory(records.memberships)
 
-        def read_and_look() -> api.DiskFindings:  # reading a large file takes longer than the control loop may wait
+        def read_and_check() -> Reply:  # reading a large file takes longer than the control loop may wait
+            file = None if order.text else applied
             try:
-                file = load_yaml(order.text, "the file", Registry().specs(), cluster_file_levels())
-                cib = select_nodes(file, records, inventory).to_live_cib()
+                file = file or load_yaml(order.text or _EMPTY, "the file", Registry().specs(), cluster_file_levels())
+                file = select_nodes(file, records, inventory)
+                cib = file.to_live_cib()
             except (ConfigError, UnknownAgent) as error:
                 raise Refusal(f"the leader cannot use the file: {error}", Exit.CONFIG) from None
-            return look(kube, cib, file.agents)
+            diagnosis = diagnose(file)
+            if isinstance(order, api.Diagnose):
+                return diagnosis
+            disks = look(kube, cib, file.agents)
+            unusable = [found.text for found in diagnosis.findings if found.code == VOLUME_UNUSABLE]
+            others = [found.text for found in diagnosis.findings if found.code != VOLUME_UNUSABLE]
+            return api.DiskFindings((*disks.problems, *unusable), (*disks.notes, *others))
 
-        return Inquiry(read_and_look)
+        return Inquiry(read_and_check)
 
     # --- history -----------------------------------------------------------------------------------------------------
 

@@ -86,6 +86,7 @@ class Reporter:
         submit: Submit,
         outlook: Outlook,
         others: Callable[[], Iterable[Finding]] = tuple,
+        notices: Callable[[], Iterable[Finding]] = tuple,
         not_parked: Callable[[], Mapping[str, str]] = dict,
     ) -> None:
         """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
@@ -110,6 +111,7 @@ class Reporter:
         self._standbys = standbys
         self._not_parked = not_parked
         self._others = others
+        self._notices = notices
         self._submit = submit
         self._outlook = outlook
         self._making: _Making | None = None
@@ -265,7 +267,7 @@ class Reporter:
             ),
             transition=self._transition(),
             nodes=tuple(map(self._node, self._cluster.nodes)),
-            notices=tuple(self._unseen_disks()),
+            notices=(*self._unseen_disks(), *self._notices()),
             findings=tuple(self._noticed()),
         )
 

@@ -44,7 +44,7 @@ def test_what_is_published_is_read_by_the_usual_verbs(capsys):
 @pytest.mark.parametrize("arguments", ["standby n1", "events --follow", "wait"])
 def test_all_else_is_refused_with_the_way_to_do_it(arguments, capsys):
     assert kubectl.main([*arguments.split(), "--context", "prod"]) == 69
-    assert "through Kubernetes this can only be read" in capsys.readouterr().err
+    assert "the published state can only be read" in capsys.readouterr().err
 
 
 def test_of_too_many_records_the_latest_are_published():

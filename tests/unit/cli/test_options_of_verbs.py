@@ -40,7 +40,8 @@ ORDER = (
     "unstandby",
 )
 WITHOUT_DOCUMENT = ("import", "verify", "web")  # a file, a sentence with an exit code, a page
-FREE = ("id", "value", "changes")  # what no list of names has
+WITHOUT_DOCUMENT += ("adopt", "release", "setup", "relay")  # progress with an exit code, a byte stream
+FREE = ("id", "value", "changes", "workload")  # what no list of names has
 
 
 def walk(command: click.Command, name: str = "") -> Iterator[tuple[str, click.Command]]:

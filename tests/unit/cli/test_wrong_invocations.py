@@ -39,7 +39,7 @@ TABLE = (
     ("unfence", USAGE, "Missing argument 'NODE'"),
     ("fence test", USAGE, "Missing argument 'DEVICE'"),
     ("config rollback", USAGE, "Missing argument 'REVISION'"),
-    ("config diff", USAGE, "Missing argument 'FILE'"),
+    ("config diff", USAGE, "name one file or one revision"),
     ("apply", USAGE, "Missing option '-f' / '--file'"),
     ("apply cluster.yaml", USAGE, "Missing option '-f' / '--file'"),
     ("verify", USAGE, "Missing argument 'FILE'"),

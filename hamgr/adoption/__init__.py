@@ -1,0 +1,1 @@
+"""Hands a Deployment or StatefulSet to hamgr, and back to Kubernetes."""

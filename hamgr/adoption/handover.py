@@ -1,0 +1,165 @@
+"""The Kubernetes side of adopting and releasing. Each step can be repeated.
+
+One side's pods are gone before the other side may start one: ReadWriteOnce does not separate pods on the same node.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+
+from hamgr.adoption.workload import AdoptionError, Workload
+from hamgr.api.status import some_of
+from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import (
+    FINALIZER,
+    LABEL_CLUSTER,
+    POD,
+    PVC,
+    STATEFUL_SET,
+    VOLUME_ATTACHMENT,
+    Kind,
+    Obj,
+    is_terminating,
+    labels_of,
+    listed_in,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from hamgr.kube.pods import is_ready
+from hamgr.kube.rights import Right, find_missing
+from hamgr.kube.volumes import attached_pv, before_scaling
+from hamgr.kube.workloads import has_gate, is_adopted
+from hamgr.store.errors import StoreUnavailable
+
+_REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
+_POLL_S = 0.3
+
+
+@dataclass(frozen=True)
+class Handover:
+    """All methods raise AdoptionError and KubeError. timeout_s: for each wait."""
+
+    kube: Kube
+    workload: Workload
+    report: Callable[[str], None]
+    timeout_s: float
+
+    def find_obstacles(self) -> Iterator[str]:
+        """Yield what prevents an adoption, each with its remedy."""
+        workload, spec = self.workload, self.workload.spec
+        if spec.get("replicas", 1) > 1 and not is_adopted(workload.obj):
+            yield f"it has {spec['replicas']} replicas, and hamgr adopts single instances: scale it to 1"
+        if not workload.claims:
+            yield "it writes to no PersistentVolumeClaim, so Kubernetes can restart it elsewhere without hamgr"
+        if spec.get("paused"):
+            yield "its rollout is paused: run `kubectl rollout resume`"
+        if ((spec.get("updateStrategy") or {}).get("rollingUpdate") or {}).get("partition"):
+            yield "its updateStrategy has a partition: set that to 0"
+        if first := before_scaling(workload.obj):
+            yield f"{first}adopt it"
+        for owner in listed_in(workload.obj["metadata"], "ownerReferences"):
+            yield f"{owner['kind']} {owner['name']} owns it and would undo the changes: detach it from that operator"
+        pods = [pod for pod in workload.list_pods(self.kube) if LABEL_CLUSTER not in labels_of(pod)]
+        for pod in pods:
+            if not workload.owns(pod):
+                yield f"pod {name_of(pod)} also uses its claim and would block a failover: remove that pod"
+        own = [pod for pod in pods if workload.owns(pod) and not is_terminating(pod)]
+        is_settled = len(own) == 1 and is_ready(own[0]) and workload.obj.get("status", {}).get("updatedReplicas")
+        if spec.get("replicas", 1) == 1 and not (is_settled or is_adopted(workload.obj)):
+            yield "its current template has no single ready pod: wait for `kubectl rollout status`, or scale it to 0"
+
+    def require_rights(self) -> None:
+        """Check the caller's rights for both directions, since a failed adoption is undone."""
+        namespace = self.workload.namespace
+        rights = [Right("patch", self.workload.kind.plural, "apps", namespace)]
+        rights += [Right(verb, "replicasets", "apps", namespace) for verb in ("list", "delete")]
+        core = (("patch", "services"), ("delete", "pods"), ("get", "persistentvolumeclaims"))
+        rights += [Right(verb, resource, "", namespace) for verb, resource in core]
+        if missing := find_missing(self.kube, rights):
+            text = f"your Kubernetes user may not {some_of(list(map(str, missing)))}: use another $KUBECONFIG"
+            raise Forbidden(403, "Forbidden", text)
+
+    def stop_own_pod(self) -> None:
+        self.workload.make_patch(lent=True).apply(self.kube)
+
+        def find_running() -> str:
+            now = Workload.read(self.kube, str(self.workload), self.workload.namespace).obj
+            if now.get("status", {}).get("observedGeneration", 0) < now["metadata"]["generation"]:
+                return f"Kubernetes to scale {self.workload} down"
+            pods = (pod for pod in self.workload.list_pods(self.kube) if self.workload.owns(pod) and not has_gate(pod))
+            return next((f"pod {name_of(pod)} to stop" for pod in pods), "")
+
+        self.wait(find_running)
+
+    def await_detach(self) -> None:
+        """Otherwise hamgr could find a disk attached, and then see Kubernetes' detach as a failure."""
+        volumes = {claim["spec"].get("volumeName") for claim in self.read_claims()}
+
+        def find_attached() -> str:
+            attached = volumes & set(map(attached_pv, self.kube.list(VOLUME_ATTACHMENT.collection()).items))
+            return f"Kubernetes to detach {min(attached)}" if attached else ""
+
+        with suppress(Forbidden):
+            self.wait(find_attached)
+
+    def await_hamgr_gone(self) -> None:
+        def find_remains() -> str:
+            pods = (pod for pod in self.workload.list_pods(self.kube) if LABEL_CLUSTER in labels_of(pod))
+            return next((f"hamgr to stop pod {name_of(pod)}" for pod in pods), "")
+
+        self.wait(find_remains)
+
+    def start_own_pod(self) -> None:
+        self.workload.make_patch(lent=False).apply(self.kube)
+
+        def find_unready() -> str:
+            pods = list(filter(self.workload.owns, self.workload.list_pods(self.kube)))
+            if self.workload.kind is STATEFUL_SET:  # it never replaces a Pending pod by itself
+                self._delete(POD, filter(has_gate, pods))
+            is_up = any(is_ready(pod) and not is_terminating(pod) for pod in pods)
+            return "" if is_up else f"the pod of {self.workload} to become ready"
+
+        self.wait(find_unready)
+
+    def remove_leftovers(self) -> None:
+        """`kubectl rollout undo` must not find a gated template."""
+        sets = filter(is_adopted, self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items)
+        uid = uid_of(self.workload.obj)
+        own = (one for one in sets if any(o["uid"] == uid for o in listed_in(one["metadata"], "ownerReferences")))
+        self._delete(_REPLICA_SET, own)
+
+        def find_finalizer() -> str:
+            kept = (claim for claim in self.read_claims() if FINALIZER in claim["metadata"].get("finalizers", ()))
+            return next((f"hamgr to remove its finalizer from claim {name_of(claim)}" for claim in kept), "")
+
+        self.wait(find_finalizer)
+
+    def wait(self, find_pending: Callable[[], str]) -> None:
+        """Poll until nothing is pending, and report each new answer."""
+        deadline, reported = time.monotonic() + self.timeout_s, ""
+        while True:
+            try:
+                pending = find_pending()
+            except (Unavailable, StoreUnavailable) as error:
+                pending = f"an answer ({error})"
+            if not pending:
+                return
+            if time.monotonic() > deadline:
+                raise AdoptionError(f"timed out after {self.timeout_s:g} s waiting for {pending}")
+            if pending != reported:
+                self.report(f"Waiting for {pending}")
+                reported = pending
+            time.sleep(_POLL_S)
+
+    def read_claims(self) -> list[Obj]:
+        return [self.kube.get(PVC.path(claim, self.workload.namespace)) for claim in self.workload.claims]
+
+    def _delete(self, kind: Kind, objects: Iterable[Obj]) -> None:
+        for obj in objects:
+            with suppress(NotFound, Conflict):
+                self.kube.delete(kind.path(name_of(obj), namespace_of(obj)), uid=uid_of(obj), grace=0)

@@ -1,0 +1,148 @@
+"""A Deployment or StatefulSet with the objects around it, and the patches that lend it to hamgr."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import (
+    DEPLOYMENT,
+    LABEL_ROLE,
+    POD,
+    ROLE_ACTIVE,
+    SERVICE,
+    STATEFUL_SET,
+    Kind,
+    Obj,
+    annotations_of,
+    labels_of,
+    listed_in,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from hamgr.kube.pods import has_ended
+from hamgr.kube.volumes import claims_among, claims_of, claims_of_set, volumes_as_used
+from hamgr.kube.workloads import ADOPTED_GATE
+
+KINDS = dict.fromkeys(("deployment", "deployments", "deploy"), DEPLOYMENT)
+KINDS |= dict.fromkeys(("statefulset", "statefulsets", "sts"), STATEFUL_SET)
+_OUR_LABELS = "hamgr.io/"
+_PUBLISH = "publishNotReadyAddresses"
+_HAD_PUBLISH = "hamgr.io/had-publish-not-ready-addresses"
+
+
+class AdoptionError(Exception):
+    """A workload cannot be adopted or released. The message says why and what to do."""
+
+
+class Patch(NamedTuple):
+    """A JSON merge patch."""
+
+    kind: Kind
+    name: str
+    namespace: str
+    body: Obj
+
+    def apply(self, kube: Kube, **params: Any) -> None:
+        kube.patch_merge(self.kind.path(self.name, self.namespace), self.body, **params)
+
+
+@dataclass(frozen=True)
+class Workload:
+    kind: Kind
+    obj: Obj
+
+    @classmethod
+    def read(cls, kube: Kube, reference: str, namespace: str) -> Workload:
+        """Raises AdoptionError, KubeError."""
+        word, _, name = reference.partition("/")
+        kind = KINDS.get(word.lower().removesuffix(".apps"))
+        if kind is None or not re.fullmatch(r"[a-z0-9][a-z0-9.-]*", name):
+            raise AdoptionError(f"{reference!r} is not a workload: write deployment/NAME or statefulset/NAME")
+        return cls(kind, kube.get(kind.path(name, namespace)))
+
+    def __str__(self) -> str:
+        return f"{self.kind.name.lower()}/{self.name}"
+
+    @property
+    def name(self) -> str:
+        return name_of(self.obj)
+
+    @property
+    def namespace(self) -> str:
+        return namespace_of(self.obj)
+
+    @property
+    def spec(self) -> Obj:
+        return dict(self.obj["spec"])
+
+    @property
+    def pod_spec(self) -> Obj:
+        return dict(self.spec["template"]["spec"])
+
+    @property
+    def pod_labels(self) -> Mapping[str, str]:
+        return labels_of(self.spec["template"])
+
+    @property
+    def claims(self) -> list[str]:
+        """Those that its pod writes to."""
+        made = claims_of_set(self.name, self.spec)
+        named = claims_among([volume for volume in volumes_as_used(self.pod_spec) if volume["name"] not in made])
+        return list(dict.fromkeys([*made.values(), *(claim for claim, read_only in named if not read_only)]))
+
+    def owns(self, pod: Obj) -> bool:
+        """Whether the workload's controller made the pod. A ReplicaSet is named after its Deployment and its hash."""
+        names = (self.name, f"{self.name}-{labels_of(pod).get('pod-template-hash')}")
+        return any(owner["name"] in names for owner in listed_in(pod["metadata"], "ownerReferences"))
+
+    def list_pods(self, kube: Kube) -> list[Obj]:
+        """Return its own pods, and all others that use its claims."""
+        pods, claims = kube.list(POD.collection(self.namespace)).items, set(self.claims)
+        return [pod for pod in pods if not has_ended(pod) and (self.owns(pod) or claims & set(claims_of(pod)))]
+
+    def find_services(self, kube: Kube) -> list[Obj]:
+        """Return the Services that lead to this workload only. Headless ones must resolve before it is active."""
+        own = set(map(uid_of, self.list_pods(kube)))
+        others = [p for p in kube.list(POD.collection(self.namespace)).items if not (uid_of(p) in own or has_ended(p))]
+
+        def leads_here(spec: Obj) -> bool:
+            plain = _strip_labels(spec.get("selector") or {}).items()
+            is_ours = LABEL_ROLE in (spec.get("selector") or {})
+            is_alone = spec.get("clusterIP") != "None" and not any(plain <= labels_of(pod).items() for pod in others)
+            return bool(plain) and plain <= self.pod_labels.items() and (is_ours or is_alone)
+
+        return [one for one in kube.list(SERVICE.collection(self.namespace)).items if leads_here(one["spec"])]
+
+    def make_patch(self, *, lent: bool) -> Patch:
+        """Return the patch that stops the workload's own pod, or runs it again."""
+        gates = [gate for gate in listed_in(self.pod_spec, "schedulingGates") if gate["name"] != ADOPTED_GATE]
+        gates += [{"name": ADOPTED_GATE}] if lent else []
+        spec = {"replicas": 0 if lent else 1, "template": {"spec": {"schedulingGates": gates or None}}}
+        return Patch(self.kind, self.name, self.namespace, {"spec": spec})
+
+    def lend_service(self, service: Obj) -> Patch:
+        """Return the patch after which hamgr's label alone decides which pod gets clients."""
+        body: Obj = {"spec": {"selector": {LABEL_ROLE: ROLE_ACTIVE}, _PUBLISH: True}}
+        if _HAD_PUBLISH not in annotations_of(service):
+            had = bool(service["spec"].get(_PUBLISH)) and LABEL_ROLE not in service["spec"]["selector"]
+            body["metadata"] = {"annotations": {_HAD_PUBLISH: str(had).lower()}}
+        return Patch(SERVICE, name_of(service), self.namespace, body)
+
+    def restore_service(self, service: Obj) -> Patch | None:
+        """Return the patch after which the Service leads to the workload's own pod. None: it does already."""
+        selector, had = service["spec"].get("selector") or {}, annotations_of(service).get(_HAD_PUBLISH)
+        plain = _strip_labels(selector) or dict(self.spec["selector"].get("matchLabels") or self.pod_labels)
+        if plain == selector and had is None:
+            return None
+        spec = {"selector": dict.fromkeys(selector) | plain, _PUBLISH: had == "true" or None}
+        body = {"metadata": {"annotations": {_HAD_PUBLISH: None}}, "spec": spec}
+        return Patch(SERVICE, name_of(service), self.namespace, body)
+
+
+def _strip_labels(selector: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in selector.items() if not key.startswith(_OUR_LABELS)}

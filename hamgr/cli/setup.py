@@ -1,0 +1,107 @@
+"""`hamgr setup`: writes the settings and credentials of a hamgrd that runs under systemd."""
+
+from __future__ import annotations
+
+import base64
+import re
+import tempfile
+import time
+from collections.abc import Mapping
+from contextlib import closing, suppress
+from pathlib import Path
+
+import click
+import yaml
+
+from hamgr.api.exits import Exit
+from hamgr.cli.connection import DEFAULT_CONFIG, target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.kubernetes import open_as_user
+from hamgr.kube.errors import AlreadyExists, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import SECRET, Kind
+from hamgr.store.config import StoreConfig
+from hamgr.store.store import Store
+
+_SERVICE_ACCOUNT = Kind("ServiceAccount", "/api/v1", "serviceaccounts")
+_ACCOUNT, _NAMESPACE, _TOKEN_SECRET = "hamgrd", "hamgr-system", "hamgrd-token"
+_TOKEN_S = 30.0
+_PATH = click.Path(path_type=Path, readable=False)
+
+
+def _fetch_token_secret(kube: Kube) -> Mapping[str, str]:
+    """Kubernetes fills a Secret of this type with a token that stays valid until the Secret is deleted."""
+    try:
+        kube.get(_SERVICE_ACCOUNT.path(_ACCOUNT, _NAMESPACE))
+    except NotFound:
+        text = f"ServiceAccount {_NAMESPACE}/{_ACCOUNT} does not exist: run `kubectl apply -f config/rbac.yaml` first"
+        raise CommandError(text, Exit.NO_OBJECT) from None
+    metadata = {"name": _TOKEN_SECRET, "annotations": {"kubernetes.io/service-account.name": _ACCOUNT}}
+    with suppress(AlreadyExists):
+        kube.post(SECRET.collection(_NAMESPACE), {"metadata": metadata, "type": "kubernetes.io/service-account-token"})
+    deadline = time.monotonic() + _TOKEN_S
+    while time.monotonic() < deadline:
+        data: dict[str, str] = kube.get(SECRET.path(_TOKEN_SECRET, _NAMESPACE)).get("data") or {}
+        if data.keys() >= {"token", "ca.crt"}:
+            return data
+        time.sleep(0.2)
+    raise CommandError(f"kube-controller-manager has not filled Secret {_NAMESPACE}/{_TOKEN_SECRET}", Exit.TIMEOUT)
+
+
+def _render_kubeconfig(server: str, secret: Mapping[str, str]) -> str:
+    cluster = {"server": server, "certificate-authority-data": secret["ca.crt"]}
+    config = {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": _ACCOUNT, "cluster": cluster}],
+        "users": [{"name": _ACCOUNT, "user": {"token": base64.b64decode(secret["token"]).decode()}}],
+        "contexts": [{"name": _ACCOUNT, "context": {"cluster": _ACCOUNT, "user": _ACCOUNT}}],
+        "current-context": _ACCOUNT,
+    }
+    return yaml.safe_dump(config)
+
+
+def _write_private(path: Path, content: str) -> None:
+    """Replace a file atomically, with mode 0600."""
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.NamedTemporaryFile("w", dir=path.parent, delete=False) as file:
+            file.write(content)
+        Path(file.name).replace(path)
+    except OSError as error:
+        raise CommandError(f"cannot write {path}: {error.strerror}") from None
+    click.echo(f"Wrote {path}")
+
+
+@click.command()
+@click.option("--name", default="main", show_default=True, help="The cluster's name, the same on all nodes.")
+@click.option("--node", default="", help="This node's name in Kubernetes.  [default: the host name]")
+@click.option("--etcd", "endpoints", required=True, metavar="URL,...", help="The members of etcd.")
+@click.option("--ca", type=_PATH, help="The CA of etcd.")
+@click.option("--cert", type=_PATH, help="The client certificate for etcd.")
+@click.option("--key", type=_PATH, help="Its key.")
+@click.option("--directory", type=_PATH, default=DEFAULT_CONFIG.parent, show_default=True)
+@click.option("--force", is_flag=True, help="Replace existing files.")
+@click.pass_context
+def setup(
+    ctx: click.Context, /, *, name: str, node: str, endpoints: str, directory: Path, force: bool, **pems: Path | None
+) -> int:
+    """Write hamgrd's settings and credentials for a systemd install. Run it with an administrator's kubeconfig."""
+    if not re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", name):
+        ctx.fail("--name takes up to 63 lower-case letters, digits and '-'")
+    config = StoreConfig(tuple(endpoints.split(",")), name, pems["ca"], pems["cert"], pems["key"])
+    files = {f"etcd-{key}.pem": path.read_text() for key, path in pems.items() if path}
+    for file in (DEFAULT_CONFIG.name, "kubeconfig", *files):
+        if (directory / file).exists() and not force:
+            raise CommandError(f"{directory / file} exists: add --force to replace it")
+    with closing(Store(config)) as store:
+        store.check()
+    with open_as_user(target(ctx)) as kube:
+        files["kubeconfig"] = _render_kubeconfig(kube.server, _fetch_token_secret(kube))
+    etcd = {"endpoints": list(config.endpoints), **{key: f"etcd-{key}.pem" for key, path in pems.items() if path}}
+    settings = {"cluster": name, "node": node, "etcd": etcd, "kubernetes": {"kubeconfig": "kubeconfig"}}
+    files[DEFAULT_CONFIG.name] = yaml.safe_dump({key: value for key, value in settings.items() if value})
+    for file, content in files.items():
+        _write_private(directory / file, content)
+    click.echo("Next: systemctl enable --now hamgrd")
+    return Exit.OK

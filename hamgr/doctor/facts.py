@@ -1,0 +1,102 @@
+"""What the checks know about a cluster."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from hamgr.cib.model import Cib, Primitive
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.pod_specs import Source, claims_used, pod_spec
+from hamgr.cluster.tree import primitives
+from hamgr.clusterfile.load import ClusterFile
+from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
+from hamgr.kube.cache import Cache
+from hamgr.kube.errors import Forbidden, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import ready
+from hamgr.kube.objects import (
+    CSI_DRIVER,
+    NODE,
+    POD,
+    PV,
+    PVC,
+    Obj,
+    listed_in,
+)
+from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.rights import Right, find_missing, list_failover_rights
+
+
+@dataclass(frozen=True, slots=True)
+class Survey:
+    """What the watch cache lacks. attachers: the nodes of each controller that runs a CSI attacher."""
+
+    missing_rights: tuple[Right, ...] = ()
+    attachers: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    unattached_drivers: frozenset[str] = frozenset()
+
+
+def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
+    """Raises KubeError."""
+    namespaces = {held.namespace for held in map(holdings_of, primitives(cib)) if held.has_pod}
+    unattached = set()
+    for driver in {pv["spec"]["csi"]["driver"] for pv in cache.list(PV) if pv["spec"].get("csi")}:
+        with suppress(NotFound, Forbidden):
+            if kube.get(CSI_DRIVER.path(driver))["spec"].get("attachRequired") is False:
+                unattached.add(driver)
+    missing = find_missing(kube, list_failover_rights(namespaces))
+    return Survey(tuple(missing), _find_attachers(kube), frozenset(unattached))
+
+
+def _find_attachers(kube: Kube) -> dict[str, frozenset[str]]:
+    """The cloud drivers install into kube-system, unless the provider runs them outside the cluster."""
+    nodes: dict[str, frozenset[str]] = defaultdict(frozenset)
+    for page in kube.pages(POD.collection("kube-system")):
+        for pod in filter(is_ready, page.items):
+            if any("attacher" in container["image"] + container["name"] for container in pod["spec"]["containers"]):
+                owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
+                nodes[f"kube-system/{owner['name']}"] |= {node_of(pod)}
+    return dict(nodes)
+
+
+@dataclass(frozen=True)
+class Facts:
+    """members: the nodes that run hamgrd. unheard: those whose heartbeats have never reached the leader."""
+
+    file: ClusterFile
+    cib: Cib
+    cache: Cache
+    workloads: Mapping[Source, Obj]
+    survey: Survey
+    members: Collection[str]
+    unheard: Collection[str]
+    etcd_endpoints: int
+
+    @cached_property
+    def applications(self) -> list[Primitive]:
+        return [primitive for primitive in primitives(self.cib) if holdings_of(primitive).has_pod]
+
+    def find_volumes(self, primitive: Primitive) -> dict[str, Obj]:
+        """Return the PersistentVolumes of a resource's bound claims, by NAMESPACE/CLAIM."""
+        found = {}
+        for namespace, name in claims_used(primitive, self.workloads, self.file.agents):
+            claim = self.cache.get(PVC, name, namespace)
+            if claim and (pv := self.cache.get(PV, claim["spec"].get("volumeName") or "")):
+                found[f"{namespace}/{name}"] = pv
+        return found
+
+    def judge_nodes(self, primitive: Primitive) -> dict[str, str]:
+        """Return for each configured node why Kubernetes could not run the resource there, or ""."""
+        spec, volumes = pod_spec(primitive, self.workloads), self.find_volumes(primitive).values()
+
+        def judge(node: Obj | None) -> str:
+            if node is None or not ready(node):
+                return "not Ready"
+            reasons = (why_not_for_pod(spec, node), *(why_not_for_volume(pv, node) for pv in volumes))
+            return next(filter(None, reasons), "cordoned" if node["spec"].get("unschedulable") else "")
+
+        return {node.name: judge(self.cache.get(NODE, node.name)) for node in self.cib.nodes}

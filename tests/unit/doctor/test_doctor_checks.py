@@ -1,0 +1,102 @@
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from hamgr.adoption.resources import add_group, choose_agent
+from hamgr.adoption.workload import Workload
+from hamgr.cli.cluster_file import read_valid
+from hamgr.doctor.checks import CHECKS
+from hamgr.doctor.facts import Facts, Survey, _find_attachers
+from hamgr.kube.objects import DEPLOYMENT
+from hamgr.kube.rights import Right
+
+READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+IN_ZONE = {"nodeSelectorTerms": [{"matchExpressions": [{"key": "zone", "operator": "In", "values": ["n1"]}]}]}
+
+
+def make_workload(image="centos/mariadb"):
+    spec = {
+        "containers": [{"name": "main", "image": image, "volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    }
+    metadata = {"name": "db", "namespace": "default"}
+    return Workload(DEPLOYMENT, {"metadata": metadata, "spec": {"template": {"spec": spec}}})
+
+
+def make_facts(**changed):
+    """A healthy cluster as `adopt` configures it, with changes to the specs of its objects."""
+    specs = {
+        "n1": {},
+        "n2": {},
+        "data": {"volumeName": "pv"},
+        "pv": {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "a"}, "accessModes": ["ReadWriteOnce"]},
+        "front": {"type": "LoadBalancer", "selector": {"hamgr.io/role": "active"}},
+    }
+
+    def get(_kind, name, namespace=""):
+        metadata = {"name": name, "namespace": namespace, "labels": {"zone": name}}
+        spec = {key: value for key, value in (specs[name] | changed.get(name, {})).items() if value}
+        return {"metadata": metadata, "spec": spec, "status": READY}
+
+    workload, empty = make_workload(), "cluster: a\nnodes: [n1, n2]\n"
+    file = read_valid(add_group(empty, read_valid(empty, ""), workload, ["front"]), "")
+    lent = {("default", "deployment/db"): workload.obj}
+    return Facts(file, file.to_live_cib(), SimpleNamespace(get=get), lent, Survey(), ("n1", "n2"), (), 3)
+
+
+def find_codes(facts):
+    return [finding.code for check in CHECKS for finding in check.run(facts)]
+
+
+@pytest.mark.parametrize(
+    ("changed", "codes"),
+    [
+        ({}, []),
+        ({"pv": {"csi": {"driver": "example.com", "volumeHandle": "a"}}}, ["driver-untrusted"]),
+        ({"pv": {"csi": None, "nfs": {"path": "/"}}}, ["volume-unusable", "volume-unfenceable"]),
+        ({"pv": {"nodeAffinity": {"required": IN_ZONE}}}, ["no-second-node"]),
+        ({"n2": {"unschedulable": True}}, ["no-second-node"]),
+        ({"front": {"selector": {"app": "db"}}}, ["service-selector"]),
+        ({"front": {"externalTrafficPolicy": "Local"}}, ["load-balancer-mode"]),
+    ],
+)
+def test_findings_about_objects(changed, codes):
+    assert find_codes(make_facts(**changed)) == codes
+
+
+@pytest.mark.parametrize(
+    ("changed", "code"),
+    [
+        ({"survey": Survey((Right("create", "pods/binding"),))}, "rights-missing"),
+        ({"survey": Survey(unattached_drivers=frozenset({"ebs.csi.aws.com"}))}, "volume-unfenceable"),
+        ({"unheard": ["n2"]}, "heartbeats-blocked"),
+        ({"members": ["n1"]}, "single-hamgrd"),
+        ({"etcd_endpoints": 1}, "etcd-few-members"),
+    ],
+)
+def test_findings_about_the_installation(changed, code):
+    assert find_codes(replace(make_facts(), **changed)) == [code]
+
+
+@pytest.mark.parametrize(("nodes", "codes"), [(["n1", "n1"], ["single-attacher"]), (["n1", "n2"], []), (["cp"], [])])
+def test_an_attacher_that_would_die_with_a_database(nodes, codes):
+    common = {"metadata": {"ownerReferences": [{"name": "csi"}]}, "status": READY}
+    pods = [common | {"spec": {"nodeName": n, "containers": [{"name": "a", "image": "csi-attacher"}]}} for n in nodes]
+    attachers = _find_attachers(SimpleNamespace(pages=lambda _path: [SimpleNamespace(items=pods)]))
+    assert find_codes(replace(make_facts(), survey=Survey(attachers=attachers))) == codes
+
+
+@pytest.mark.parametrize(
+    ("image", "agent"),
+    [
+        ("mariadb:11.4", "mariadb"),
+        ("example.com:5000/bitnami/mysql@sha256:ab", "mariadb"),
+        ("centos/mariadb-103-centos7", "mariadb"),
+        ("prom/mysqld-exporter", "pod"),
+        ("mariadb/maxscale", "pod"),
+        ("postgres:17", "pod"),
+    ],
+)
+def test_the_agent_follows_the_image(image, agent):
+    assert choose_agent(make_workload(image))[0] == agent
