@@ -6,11 +6,12 @@ import re
 from contextlib import suppress
 from decimal import Decimal
 
-from hamgr.executor.agent import ActionContext
+from hamgr.executor.agent import PREVIEW, ActionContext
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.objects import POD, Obj, name_of, namespace_of
 from hamgr.kube.pods import has_ended, of_resource
 from hamgr_agents.observation import access
+from hamgr_agents.pod_template import parse_source
 
 _QUOTA = re.compile(r"exceeded quota: .*requested: (\S+), used: (\S+), limited: (\S+)")
 _AMOUNT = re.compile(r"([^=,]+)=([0-9.]+(?:e[0-9]+)?)(m|[KMGTPE]i|[kMGTPE]|)")
@@ -30,6 +31,9 @@ def find_refusal(ctx: ActionContext, pod: Obj) -> str:
         if error.code not in _REFUSALS:
             raise
         own = sum(not has_ended(each) for each in of_resource(kube, ctx.cluster, ctx.name, namespace))
+        if ctx.meta.get(PREVIEW) == "true" and ctx.text("template_from"):
+            kind, workload = parse_source(ctx.text("template_from"))
+            own += int((kube.get(kind.path(workload, namespace)).get("status") or {}).get("replicas") or 0)
         if not fits_quota(error.message, own):
             return f"pod {name} cannot be created: {error.message}"
     metadata = {"name": name, "namespace": namespace, "uid": "dry-run"}

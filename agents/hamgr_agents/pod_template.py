@@ -31,6 +31,7 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import SCHEDULER
 from hamgr.kube.template_text import load_template
 from hamgr.kube.volumes import before_scaling, claims_of_set, pod_of_set
+from hamgr.kube.workloads import is_adopted
 from hamgr_agents.binding import SELECTED_NODE
 
 ANNOTATION_TEMPLATE = "hamgr.io/template"
@@ -137,16 +138,21 @@ def parse_source(text: str) -> tuple[Kind, str]:
     return WORKLOADS[kind], name
 
 
-def workload_template(workload: Mapping[str, Any], kind: Kind, number: int = 0, *, identity: bool = True) -> Obj:
-    """The template of a Deployment or StatefulSet that is scaled to 0. Raises TemplateError.
+def workload_template(
+    workload: Mapping[str, Any], kind: Kind, number: int = 0, *, identity: bool = True, preview: bool = False
+) -> Obj:
+    """The template of a Deployment or StatefulSet that is scaled to 0 or adopted. Raises TemplateError.
 
     Of a StatefulSet it is that of its pod ``number``, by default the first: with the claims that the set would have
     made for it (``TEMPLATE-NAME-0``) and, where it needs an identity, its stable host name (``NAME-0``, subdomain: the
     set's serviceName). The instances of an anonymous clone, which are several at a time, have none.
+    preview: nothing is started from it, so the workload may still run.
     """
     name = f"{kind.name} {name_of(workload)}"
     spec, status = workload.get("spec") or {}, workload.get("status") or {}
     asked, left = spec.get("replicas"), int(status.get("replicas") or 0)
+    if preview or is_adopted(workload):  # a pod of its own that still runs is found as a user of the disk
+        asked, left = 0, 0
     if asked != 0:
         asked = 1 if asked is None else asked
         first = before_scaling(workload)
@@ -156,7 +162,18 @@ def workload_template(workload: Mapping[str, Any], kind: Kind, number: int = 0, 
         told = f"{name} is scaled to 0, but {left} of its pods still exist: wait until they are gone"
         raise TemplateNotThere(told)
     template = _checked(copy.deepcopy(spec.get("template") or {}), f"the template of {name}")
+    if is_adopted(workload):
+        _repel_own_pods(template["spec"], spec.get("selector") or {})
     return _as_pod_of_set(template, workload, number, identity=identity) if kind is STATEFUL_SET else template
+
+
+def _repel_own_pods(spec: Obj, selector: Obj) -> None:
+    """Keep the workload's own pods off this pod's node, where they could mount its disk if the gate were dropped."""
+    not_ours = {"key": LABEL_CLUSTER, "operator": "DoesNotExist"}
+    theirs = selector | {"matchExpressions": [*(selector.get("matchExpressions") or []), not_ours]}
+    rules = spec.setdefault("affinity", {}).setdefault("podAntiAffinity", {})
+    required = rules.setdefault("requiredDuringSchedulingIgnoredDuringExecution", [])
+    required.append({"labelSelector": theirs, "topologyKey": "kubernetes.io/hostname"})
 
 
 def _as_pod_of_set(template: Obj, workload: Mapping[str, Any], number: int, *, identity: bool) -> Obj:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, fields
 from typing import Any
 
-from hamgr.kube.objects import Obj, fingerprint
+from hamgr.kube.objects import ANNOTATION_LENT, Obj, fingerprint
 from hamgr.kube.volumes import claims_of, written_claims, written_sources
 
 
@@ -18,7 +18,7 @@ class TemplateHistory:
     served: Obj | None = None
     planned: bool = False  # the last stop was planned, so the next start may try a new template
     irreversible: bool = False  # other images or claims may have been used since `served`
-    rejected: str = ""  # fingerprint of a template that failed its trial
+    rejected: str = ""  # `identify` of a template that failed its trial
     reason: str = ""  # how it failed
     crashes: int = 0  # of `served`, since it last ran stably
     crashed_pod: str = ""  # UID of the pod that was counted last
@@ -28,13 +28,19 @@ class TemplateHistory:
         """Return the template for the next start. inline: it is in the cluster file, so applying it was a request."""
         if self.served is None or self.irreversible:
             return current
-        if self.rejected == fingerprint(current):
+        if self.rejected == identify(current):
             return self.served
         may_be_a_fix = self.crashes > 1 or (self.crashes == 1 and self.current_at_crash != fingerprint(current))
         return current if self.planned or inline or may_be_a_fix else self.served
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)
+
+
+def identify(template: Obj) -> str:
+    """Return a fingerprint of a template: for a workload's, the one that the controller knows too."""
+    annotations = (template.get("metadata") or {}).get("annotations") or {}
+    return str(annotations.get(ANNOTATION_LENT) or fingerprint(template))
 
 
 def read_history(value: Mapping[str, Any], source: str) -> TemplateHistory:

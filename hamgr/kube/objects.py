@@ -23,6 +23,10 @@ LABEL_READS = "hamgr.io/reads"
 ANNOTATION_PARKED = "hamgr.io/parked"
 ANNOTATION_ANSWERED = "hamgr.io/answered"
 """The run of a pod in which its application has answered hamgr before its readiness probe did."""
+ADOPTED_GATE = "hamgr.io/adopted"
+"""A scheduling gate in the template: the workload's own pods stay Pending, whatever its `replicas` says."""
+ANNOTATION_REJECTED = "hamgr.io/rejected"
+"""On a pod of the template that last served: the `lent_template` that failed its trial."""
 ANNOTATION_LENT = "hamgr.io/lent"
 """Fingerprint of the workload's template, as it was when the pod was made from it."""
 ANNOTATION_RETRIED = "hamgr.io/retried"
@@ -113,7 +117,17 @@ def instance_of(pod: Mapping[str, Any]) -> str:
 
 def lent_template(workload: Mapping[str, Any]) -> str:
     """A fingerprint of the pod template that a Deployment or StatefulSet lends: another one once that was changed."""
-    return fingerprint((workload.get("spec") or {}).get("template") or {})
+    return fingerprint(without_gate((workload.get("spec") or {}).get("template") or {}))
+
+
+def without_gate(template: Obj) -> Obj:
+    """Return a pod template as it was before its workload was adopted."""
+    spec = dict(template.get("spec") or {})
+    gates = spec.pop("schedulingGates", None)
+    if gates is None:
+        return template
+    others = [gate for gate in gates if gate.get("name") != ADOPTED_GATE]
+    return template | {"spec": spec | ({"schedulingGates": others} if others else {})}
 
 
 def fingerprint(value: Any) -> str:

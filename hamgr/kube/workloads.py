@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from hamgr.kube.objects import ADOPTED_GATE as ADOPTED_GATE
 from hamgr.kube.objects import listed_in
-
-ADOPTED_GATE = "hamgr.io/adopted"
-"""A scheduling gate in the template: the workload's own pods stay Pending, whatever its `replicas` says."""
 
 
 def has_gate(pod: Mapping[str, Any]) -> bool:

@@ -6,6 +6,8 @@ import pytest
 from fixtures.mariadb_cluster import PATIENCE_S, running, shell
 from hamgr_sandbox.demo.cluster import DemoCluster
 
+from hamgr.kube.objects import ADOPTED_GATE, ANNOTATION_REJECTED, lent_template
+
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
 DEPLOYMENT = "/apis/apps/v1/namespaces/default/deployments/mariadb"
 TYPO, GOOD = ["--max-conections=77"], ["--max-connections=77"]
@@ -62,3 +64,22 @@ def test_a_new_image_is_not_taken_back_and_a_correction_clears_its_failures(stag
     change(stage, args=GOOD)
     stage.wait(stage.quiet, PATIENCE_S, stage.calm)
     assert stage.query("SELECT @@max_connections") == [(77,)]
+
+
+def test_an_adopted_workload_restarts_once_for_each_change_and_fails_over_beside_its_gated_pod(stage):
+    def restarts():
+        return sum("a restart of mariadb is planned" in event.text for event in stage.events() if event.resource)
+
+    gated = {"spec": {"schedulingGates": [{"name": ADOPTED_GATE}]}}
+    stage.request("patch", DEPLOYMENT, {"spec": {"replicas": 1, "template": gated}})
+    change(stage, args=["--max-connections=88"])
+    stage.wait(lambda: restarts() and "=88" in str(stage.pods("hamgr.io/role=active")), PATIENCE_S, "the restart")
+    change(stage, args=TYPO)
+    wait_for_status(stage, "the new one failed")
+    stage.wait(stage.quiet, PATIENCE_S, stage.calm)
+    pod = stage.active_pod()
+    assert pod["metadata"]["annotations"][ANNOTATION_REJECTED] == lent_template(stage.request("get", DEPLOYMENT))
+    stage.sandbox.crash(pod["spec"]["nodeName"])
+    stage.wait(stage._answers, PATIENCE_S, "the failover")
+    assert (stage.query("SELECT @@max_connections"), restarts()) == ([(88,)], 2)
+    assert "busy-workload" not in str(stage.status())

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import ClassVar
 
-from hamgr.executor.agent import ActionContext, ActionResult, Agent
+from hamgr.executor.agent import PREVIEW, ActionContext, ActionResult, Agent
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import (
@@ -120,7 +120,13 @@ class PodBase(Agent):
             except NotFound as error:
                 raise TemplateNotThere(f"template_from: {error.message}") from error
             self.check_workload(ctx, workload)
-            template = workload_template(workload, kind, ctx.number or 0, identity=not ctx.in_anonymous_clone)
+            template = workload_template(
+                workload,
+                kind,
+                ctx.number or 0,
+                identity=not ctx.in_anonymous_clone,
+                preview=ctx.meta.get(PREVIEW) == "true",
+            )
             metadata = template.get("metadata") or {}
             annotations = (metadata.get("annotations") or {}) | {ANNOTATION_LENT: lent_template(workload)}
             return template | {"metadata": metadata | {"annotations": annotations}}

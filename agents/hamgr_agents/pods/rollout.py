@@ -11,7 +11,17 @@ from hamgr.executor.agent import PLANNED_STOP, STILL_CONFIGURED, ActionContext, 
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import MISCONFIGURED, UNSTARTABLE
 from hamgr.kube.errors import Conflict, KubeError
-from hamgr.kube.objects import ANNOTATION_LENT, POD, Obj, annotations_of, fingerprint, is_terminating, pod_name, uid_of
+from hamgr.kube.objects import (
+    ANNOTATION_LENT,
+    ANNOTATION_REJECTED,
+    POD,
+    Obj,
+    annotations_of,
+    fingerprint,
+    is_terminating,
+    pod_name,
+    uid_of,
+)
 from hamgr.kube.parked import GRACE_S
 from hamgr.kube.pods import PodState, delete_gracefully, is_parked, judge_pod, of_resource
 from hamgr_agents.admission import find_refusal
@@ -21,7 +31,14 @@ from hamgr_agents.pods.monitor import PodMonitor
 from hamgr_agents.pods.park import PodParking
 from hamgr_agents.pods.start import PodStart
 from hamgr_agents.pods.stop import PodStop
-from hamgr_agents.template_history import TemplateHistory, changed_images, has_other_claims, has_run_image, read_history
+from hamgr_agents.template_history import (
+    TemplateHistory,
+    changed_images,
+    has_other_claims,
+    has_run_image,
+    identify,
+    read_history,
+)
 
 _PINNED = "pinned_template"  # in the meta: the template that all steps of an action use, as JSON
 _VERDICT_S = 5.0  # of a start's time, to record that its trial has failed
@@ -128,7 +145,14 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         if (pod := self._our_pod(ctx)) is not None and _is_made_of(pod, template):
             with suppress(Conflict):  # the start replaces it
                 delete_gracefully(access(ctx).kube, pod)
-        _update(ctx, irreversible=False, planned=False, rejected=fingerprint(template), reason=why)
+        _update(ctx, irreversible=False, planned=False, rejected=identify(template), reason=why)
+
+    def _place(self, ctx: ActionContext, wanted: Obj, leftover: Obj | None) -> Obj:
+        """Also name a rejected template on the pod, so that no leader restarts it for that template again."""
+        if ctx.text("template_from") and (rejected := _read(ctx).rejected):
+            annotations = {**annotations_of(wanted), ANNOTATION_REJECTED: rejected}
+            wanted = wanted | {"metadata": wanted["metadata"] | {"annotations": annotations}}
+        return super()._place(ctx, wanted, leftover)
 
     def stop(self, ctx: ActionContext) -> ActionResult:
         """Also record whether the stop was planned."""
@@ -171,7 +195,7 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
     def _check_failover(self, ctx: ActionContext, pod: Obj) -> dict[str, str | None]:
         """Record the template of a pod that runs stably, and return what is wrong with its next start."""
         current, history = self._current_template(ctx), _read(ctx)
-        is_rejected = history.rejected == fingerprint(current)
+        is_rejected = history.rejected == identify(current)
         if ctx.text("template_from") or history.served is None:
             _note_served(ctx, pod, current)
         _update(ctx, planned=False, crashes=0)

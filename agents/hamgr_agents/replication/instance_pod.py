@@ -36,6 +36,7 @@ _PASSWORDS, _PASSWORDS_VOLUME = "/etc/hamgr-passwords", "hamgr-passwords"
 _USUAL_DATA = PurePosixPath("/var/lib/mysql")
 _BEFORE_OPTIONS = ("--", "mariadbd", "mysqld")
 _REPORT_USER, _REPORT_HOST = "--report-user=", "--report-host="
+_DONOR_RESOURCES = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 _KEPT = ("image", "imagePullPolicy", "securityContext", "volumeMounts")
 
 
@@ -127,6 +128,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     donor: Obj = {
         **common,
         "name": DONOR,
+        **_donor_resources(main),
         "command": ["sh", "-c", _script("donor.sh")],
         "env": [
             *variables,
@@ -176,6 +178,24 @@ def certificate_arguments(folder: str) -> tuple[str, ...]:
     """Arguments of a server whose certificates are in this folder."""
     files = {"ssl-ca": "ca.crt", "ssl-cert": "tls.crt", "ssl-key": "tls.key"}
     return tuple(f"--{name}={folder}/{file}" for name, file in files.items())
+
+
+def _donor_resources(main: Obj) -> Obj:
+    """Return a request or limit for each one that the server has, as a quota demands, and none above the server's."""
+    if not (declared := main.get("resources")):
+        return {}
+    from kubernetes.utils.quantity import parse_quantity
+
+    limits = declared.get("limits") or {}
+    servers = {"limits": limits, "requests": limits | (declared.get("requests") or {})}
+    found: Obj = {}
+    for kind, amounts in _DONOR_RESOURCES.items():
+        for name in amounts.keys() & servers[kind].keys():
+            try:
+                found.setdefault(kind, {})[name] = min(amounts[name], servers[kind][name], key=parse_quantity)
+            except ValueError as error:
+                raise TemplateError(f"container {main['name']} has an invalid amount of {name}: {error}") from error
+    return {"resources": found}
 
 
 def _refuse_bitnami(main: Obj) -> None:

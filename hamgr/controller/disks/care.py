@@ -161,6 +161,8 @@ class DiskCare:
         self._template_changes.clear_failures(lenders(cib), lent[0])
         self._look_at_bars(cib, cache)
         ordered = self._look_at_finalizers(cib, cache)
+        pods = cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}) if lent[0] else ()
+        is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0])
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
             self._seen_shared = shared
@@ -170,7 +172,7 @@ class DiskCare:
                 self._told.add(finding.text)
                 if not self._parts.recorder.has_warned(finding.text):
                     self._parts.recorder.emit(finding.code, finding.text, level="warning")
-        self._settled = None if ordered else situation
+        self._settled = None if ordered or is_waiting else situation
         self._took_s = time.thread_time() - began
 
     def note_configuration(self) -> None:

@@ -36,6 +36,7 @@ from hamgr.kube.volumes import (
     is_for_one_writer,
     volume_of,
 )
+from hamgr.kube.workloads import is_adopted
 
 _EACH_NAMED = 3
 RETAIN = """`kubectl patch pv {pv} -p '{{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}'`"""
@@ -74,7 +75,7 @@ def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj
             continue
         asked = (found.get("spec") or {}).get("replicas")
         asked = 1 if asked is None else asked
-        if asked:
+        if asked and not is_adopted(found):
             text = (
                 f"{source[1]} in namespace {source[0]}, whose template {resource} uses, asks for {asked} replicas of "
                 f"its own: {before_scaling(found)}`kubectl -n {source[0]} scale {source[1]} --replicas=0`, and keep "

@@ -1,14 +1,26 @@
-"""Clears the failures of a resource when the template that a workload lends it changes."""
+"""Reacts to a change of a workload's template: clears failures, and restarts the pods of an adopted workload."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cluster.pod_specs import Source
 from hamgr.controller.parts import Parts
-from hamgr.kube.objects import Obj, lent_template
+from hamgr.kube.objects import (
+    ANNOTATION_LENT,
+    ANNOTATION_REJECTED,
+    Obj,
+    annotations_of,
+    instance_of,
+    lent_template,
+    uid_of,
+)
+from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.workloads import is_adopted
+
+_SETTLED_S = 12.0  # longer than a workload's copy is old: a pod may be newer than that copy
 
 
 class TemplateChanges:
@@ -18,6 +30,8 @@ class TemplateChanges:
         self._parts = parts
         self._fingerprints: dict[Source, str] = {}
         self._pending: set[tuple[str, str]] = set()  # node and instance
+        self._differs_since: dict[tuple[str, str], float] = {}  # by pod UID and the workload's fingerprint
+        self._restarted: dict[str, tuple[str, str]] = {}  # instance: the same, of its last restart
 
     def clear_failures(self, lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]) -> None:
         """Clear the failures that an earlier template may have caused, each once its instance is stopped there."""
@@ -39,3 +53,33 @@ class TemplateChanges:
                 text = f"the template of {name} has changed: its failures on {node} are cleared"
                 self._parts.recorder.emit("template-changed", text, node=node, resource=name)
                 self._parts.transitions.reschedule(text)
+
+    def restart_adopted(
+        self, pods: Iterable[Obj], lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]
+    ) -> bool:
+        """Plan one restart of each ready pod whose adopted workload has a new template. Return whether some wait."""
+        states, now, earlier = self._parts.cluster_state, self._parts.clock(), self._differs_since
+        self._differs_since = {}
+        for pod in pods:
+            name, node = instance_of(pod), node_of(pod)
+            workload = workloads.get(lenders[name]) if name in lenders else None
+            if workload is None or not is_adopted(workload) or not is_ready(pod) or node not in states.memberships:
+                continue
+            lent, annotations = lent_template(workload), annotations_of(pod)
+            last_uid, last_lent = self._restarted.get(name, ("", ""))
+            if lent == annotations.get(ANNOTATION_LENT) and lent != last_lent:
+                self._restarted.pop(name, None)
+                if last_uid == uid_of(pod):  # undone while the start check held the restart
+                    states.set_state(history.no_longer_outdated(states.state(node), name))
+                    self._parts.transitions.reschedule(f"the change of the template of {name} was undone")
+            if lent in (annotations.get(ANNOTATION_LENT, lent), annotations.get(ANNOTATION_REJECTED), last_lent):
+                continue
+            key = uid_of(pod), lent
+            self._differs_since[key] = earlier.get(key, now)
+            if now - self._differs_since[key] >= _SETTLED_S:
+                self._restarted[name] = key
+                states.set_state(history.outdated(states.state(node), name))
+                text = f"the template of {lenders[name][1]} has changed: a restart of {name} is planned"
+                self._parts.recorder.emit("template-changed", text, node=node, resource=name)
+                self._parts.transitions.reschedule(text)
+        return bool(self._differs_since)

@@ -8,9 +8,9 @@ import pytest
 from fixtures.replicated_set import MemoryRecord
 from hamgr_agents.pod import PodAgent
 
-from hamgr.executor.agent import PLANNED_STOP, ActionResult
+from hamgr.executor.agent import PLANNED_STOP, PREVIEW, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, POD
+from hamgr.kube.objects import ADOPTED_GATE, CONFIG_MAP, DEPLOYMENT, POD, lent_template
 from hamgr.kube.pods import PodState
 
 
@@ -87,3 +87,18 @@ def test_a_template_that_cannot_start_gives_way_to_the_other(db):
     db.define("new", "db:2")
     db.kube.delete(CONFIG_MAP.path("settings", "default"), uid=created["metadata"]["uid"], grace=0)
     assert db.restart(planned=False)[1] == "new"
+
+
+def test_a_workload_with_replicas_lends_its_template_to_a_preview_and_once_adopted(db):
+    path, ctx = DEPLOYMENT.path("db", "default"), db.context("db", "n2", template_from="deployment/db")
+    before = db.kube.patch_merge(path, {"spec": {"replicas": 1}})
+    assert "still asks for 1" in PodAgent().perform("check-start", ctx).reason
+    assert PodAgent().perform("check-start", replace(ctx, meta={PREVIEW: "true"})).rc is Ocf.OK
+    adopted = db.kube.patch_merge(path, {"spec": {"template": {"spec": {"schedulingGates": [{"name": ADOPTED_GATE}]}}}})
+    assert lent_template(adopted) == lent_template(before)
+    assert db.restart(planned=True)[0].rc is Ocf.OK
+    ((term,),) = db.kube.get(POD.path("db-n1", "default"))["spec"]["affinity"]["podAntiAffinity"].values()
+    assert term["labelSelector"] == {
+        "matchLabels": {"app": "db"},
+        "matchExpressions": [{"key": "hamgr.io/cluster", "operator": "DoesNotExist"}],
+    }

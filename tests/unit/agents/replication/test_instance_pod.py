@@ -157,3 +157,14 @@ def test_what_wraps_the_server_is_no_option_of_it(command: list[str]) -> None:
 def test_an_init_file_is_refused_wherever_it_stands() -> None:
     with pytest.raises(TemplateError, match="init file is hamgr's"):
         with_instance(with_disks("/data", args=["--init-file=/mine.sql", "--log-bin", "mysqld"]), Instance(0), SERVER)
+
+
+def test_the_sidecar_declares_what_a_quota_demands_of_the_server() -> None:
+    resources = {"requests": {"cpu": "50m"}, "limits": {"memory": "8Gi"}}
+    spec = TEMPLATE["spec"] | {"containers": [TEMPLATE["spec"]["containers"][0] | {"resources": resources}]}
+    made = with_instance({"spec": spec}, Instance(0), SERVER)["spec"]
+    assert made["initContainers"][-1]["resources"] == resources
+    assert made["containers"][-1]["resources"] == {
+        "requests": {"cpu": "50m", "memory": "128Mi"},
+        "limits": {"memory": "1Gi"},
+    }
