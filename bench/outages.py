@@ -1,6 +1,6 @@
 """How long writes are away in the faults and planned changes that `make demo` does not play, or not in one run.
 
-    python bench/outages.py [NAME ...] [--runs N] [--dir DIR] [--kubernetes real]
+    python bench/outages.py [NAME ...] [--runs N] [--dir DIR] [--kubernetes real] [--storage SECONDS ...]
 
 Each has a sandbox of its own with MariaDB, and the demo's client and audit: ten rows a second, each of which has to be
 there afterwards. Exit code 1: one was not, was there twice, or a second server wrote.
@@ -12,8 +12,9 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 
 from hamgr_sandbox.demo.cluster import DemoCluster
@@ -191,22 +192,28 @@ CASES = {
 }
 
 
-def measure(name: str, runs: int, directory: Path, kubernetes: str = STAND_IN) -> list[Result]:
-    """Play one case so often; every step is told on stderr. Raises NotInTime."""
-    case, display, results = CASES[name], Display(Console(stderr=True)), []
+def measure(
+    name: str, runs: int, directory: Path, kubernetes: str, delays_s: Sequence[float]
+) -> Iterator[list[Result]]:
+    """Yield the results of one case for each storage delay. Steps go to stderr. Raises NotInTime."""
+    case, display, first_rows = CASES[name], Display(Console(stderr=True)), count(1, 100_000)
     stage = DemoCluster(directory, case.application, etcd_members=case.etcd_members, kubernetes=kubernetes)
     act = Act(name, name, f"{name}: {{where}}", 0.0, case.strike, mend=case.mend, at_rest=case.at_rest)
     try:
         stage.up(display.say)
         prepare(stage)
-        for run in range(runs):
-            time.sleep(case.rest_s if run else 0)
-            stage.wait(stage.quiet, _PATIENCE_S, stage.calm)
-            case.before(stage)
-            results.append(play(stage, act, 1 + run * 100_000, display, _PATIENCE_S))
+        for delay_s in delays_s:
+            results = []
+            for operation in ("attach", "detach"):
+                stage.sandbox.storage.slow(operation, delay_s)
+            for run in range(runs):
+                time.sleep(case.rest_s if run else 0)
+                stage.wait(stage.quiet, _PATIENCE_S, stage.calm)
+                case.before(stage)
+                results.append(play(stage, act, next(first_rows), display, _PATIENCE_S))
+            yield results
     finally:
         stage.down()
-    return results
 
 
 def main() -> int:
@@ -216,15 +223,18 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--dir", type=Path, default=Path("build/outages"))
     parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN)
+    parser.add_argument("--storage", type=float, nargs="+", default=[0.3], help="seconds per attach and per detach")
     options = parser.parse_args()
     if unknown := set(options.names) - CASES.keys():
         parser.error(f"there is no case {unknown.pop()!r}: cases are {', '.join(CASES)}")
     kept = True
     for name in options.names or CASES:
-        results = measure(name, options.runs, options.dir.resolve(), options.kubernetes)
-        rows = f"{sum(each.found for each in results)} of {sum(each.acked for each in results)} rows found"
-        print(f"{name}: {outage_of(results)}, {options.runs} runs, {rows}, load {os.getloadavg()[0]:.1f}", flush=True)
-        kept &= all(each.kept for each in results)
+        series = measure(name, options.runs, options.dir.resolve(), options.kubernetes, options.storage)
+        for results, delay_s in zip(series, options.storage, strict=True):
+            rows = f"{sum(each.found for each in results)} of {sum(each.acked for each in results)} rows found"
+            figures = f"{outage_of(results)}, {options.runs} runs, {rows}, load {os.getloadavg()[0]:.1f}"
+            print(f"{name}, storage {delay_s:g} s: {figures}", flush=True)
+            kept &= all(each.kept for each in results)
     return 0 if kept else 1
 
 

@@ -81,6 +81,7 @@ class ResourceStatus:
     parking: tuple[str, ...] = ()  # nodes where one waits that could not yet
     children: tuple[ResourceStatus, ...] = ()  # a group's members, a clone's instances
     purpose: str = ""  # by its agent's capabilities: DISK, CLIENTS or REPLICA; empty: any other application
+    address: str = ""  # HOST:PORT of the Service whose clients it directs
 
     def leaves(self) -> Iterator[ResourceStatus]:
         """The primitives that it is, or that are in it."""
@@ -232,6 +233,11 @@ def verdict(findings: Iterable[Finding]) -> int:
     """How the cluster is, as monitoring systems count: 0 nothing was found, 1 a warning, 2 something critical."""
     return max((2 if finding.severity == CRITICAL else 1 for finding in findings), default=0)
 
+
+BLOCKS_FAILOVER = frozenset(
+    ("no-failover", "unfenceable", "unstartable", "rights-missing", "untended", "foreign-user", "disk-doomed")
+) | {"busy-workload", "missing-workload", "no-leader", "status-old", "etcd-alarm", "api-silent"}
+"""Codes of findings whose resource, node or cluster could not fail over."""
 
 VERDICTS = ("OK", "WARN", "CRIT")  # in words
 

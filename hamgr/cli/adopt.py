@@ -14,7 +14,7 @@ from hamgr.adoption.resources import add_group, find_application, find_resources
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, CheckResult, Diagnose, Diagnosis
-from hamgr.api.status import Finding
+from hamgr.api.status import BLOCKS_FAILOVER, Finding
 from hamgr.cib.model import Primitive
 from hamgr.cli.change import Change, check_file, difference
 from hamgr.cli.connection import target
@@ -33,7 +33,6 @@ from hamgr.kube.objects import (
 from hamgr.kube.workloads import is_adopted
 from hamgr.store.store import Store
 
-_BLOCKS_FAILOVER = ("no-failover", "unfenceable", "start-impossible")
 _PARKING_S = 60.0
 _UNDO_S = 600.0
 
@@ -160,7 +159,7 @@ class Adoption:
         found = [one for one in status.findings if (one.resource or one.node) in (*self._ids, *groups, *nodes)]
         for finding in found:
             click.echo(f"Warning: {finding.text}", err=True)
-        if not nodes or any(finding.code in _BLOCKS_FAILOVER for finding in found):
+        if not nodes or any(finding.code in BLOCKS_FAILOVER for finding in found):
             raise CommandError(f"{self._workload} is adopted but cannot fail over now: see `hamgr status`")
         click.echo(f"{self._workload} serves on {nodes[0]} and can fail over. To undo: hamgr release {self._workload}")
 

@@ -10,7 +10,7 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnose, Diagnosis
-from hamgr.api.status import CRITICAL, Finding, some_of
+from hamgr.api.status import BLOCKS_FAILOVER, CRITICAL, Finding, some_of
 from hamgr.api.wire import to_value
 from hamgr.cli.cluster_file import read_cluster_file
 from hamgr.cli.connection import open_store, target
@@ -21,7 +21,6 @@ from hamgr.cli.status import fetch
 from hamgr.store.store import Store
 
 DIAGNOSIS_S = 90.0
-_BLOCKS_FAILOVER = ("no-failover", "unfenceable", "foreign-user", "busy-workload", "missing-workload")
 
 
 def render_diagnosis(diagnosis: Diagnosis) -> str:
@@ -36,7 +35,7 @@ def render_diagnosis(diagnosis: Diagnosis) -> str:
 def _check_state(store: Store, known: Diagnosis) -> CheckResult:
     """Return the status's findings that the checks of the setup have not made."""
     status, codes = fetch(store)[0], {finding.code for finding in known.findings} | {"no-configuration"}
-    found = [replace(one, severity=CRITICAL) if one.code in _BLOCKS_FAILOVER else one for one in status.findings]
+    found = [replace(one, severity=CRITICAL) if one.code in BLOCKS_FAILOVER else one for one in status.findings]
     if unmanaged := [leaf.id for leaf in status.leaves() if leaf.maintenance or not leaf.managed]:
         text = f"hamgr may not move {some_of(unmanaged)}. Run `hamgr manage` or `hamgr maintenance off`"
         found.append(Finding("resource-unmanaged", text, CRITICAL))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import asdict
 from typing import Any
 
@@ -20,7 +21,9 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.live import Live, read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.config import operation
+from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.table import table
+from hamgr.cli.status import fetch
 from hamgr.clusterfile.agents import name_of
 from hamgr.planner.preview import roles_of
 
@@ -36,13 +39,17 @@ def _live(ctx: click.Context) -> Live:
 
 
 @click.command(name="list")
-@click.argument("what", type=click.Choice(["resources", "nodes"]), default="resources")
+@click.argument("what", type=click.Choice(["resources", "nodes", "instances"]), default="resources")
 @output_option()
 @click.pass_context
 def list_(ctx: click.Context, what: str, output: str) -> int:
-    """List the resources, or the nodes: where each runs, or what runs on each."""
-    live = _live(ctx)
-    rows = list(_resources(live)) if what == "resources" else list(_nodes(live))
+    """List resources, nodes, or database instances with their role, address, lag and ability to fail over."""
+    rows: list[dict[str, Any]]
+    if what == "instances":
+        with closing(open_store(target(ctx))) as store:
+            rows = list(list_instances(fetch(store)[0], read_live(store).cib()))
+    else:
+        rows = list((_resources if what == "resources" else _nodes)(_live(ctx)))
     if output != TEXT:
         click.echo(as_document(rows, output))
         return Exit.OK

@@ -21,7 +21,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "events": ("hamgr.cli.events", "events", "Show what the cluster decided and why."),
     "why": ("hamgr.cli.why", "why", "Say why a resource is where it is, and what would change it."),
     "locate": ("hamgr.cli.why", "locate", "Say on which nodes a resource runs."),
-    "list": ("hamgr.cli.show", "list_", "List resources or nodes."),
+    "list": ("hamgr.cli.show", "list_", "List resources, nodes or database instances."),
     "show": ("hamgr.cli.show", "show", "Show a resource's configuration, and where each value is from."),
     "constraints": ("hamgr.cli.show", "constraints", "Show constraints, moves and bans included."),
     "options": ("hamgr.cli.show", "options", "Show the cluster options in effect."),

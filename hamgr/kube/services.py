@@ -102,6 +102,14 @@ def selector_for(cluster: str, resource: str, *, reads: bool = False) -> dict[st
     return {LABEL_CLUSTER: cluster, LABEL_RESOURCE: resource, **role}
 
 
+def format_address(service: Mapping[str, Any]) -> str:
+    """Return HOST:PORT of a Service's load balancer, or else of its name in the cluster."""
+    ingress, *_ = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or [{}]
+    host = str(ingress.get("ip") or ingress.get("hostname") or f"{name_of(service)}.{namespace_of(service)}.svc")
+    ports = "".join(f":{port['port']}" for port in ((service.get("spec") or {}).get("ports") or [])[:1])
+    return f"[{host}]{ports}" if ":" in host else host + ports
+
+
 def selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     """Whether the Service's selector matches these labels; one without a selector matches nothing."""
     selector = (service.get("spec") or {}).get("selector") or {}

@@ -108,6 +108,9 @@ def test_an_adopted_workload_fails_over_and_is_released_unchanged(shop, live):
     with shop.writing() as writer:
         assert "can fail over" in shop.run("adopt", shop.name, "--yes")
         assert json.loads(shop.run("doctor", "-o", "json"))["passed"]
+        row = json.loads(shop.run("list", "instances", "-o", "json"))[-1]
+        address = "{}:{}".format(*live.sandbox.load_balancer_address("shop"))
+        assert (row["instance"], row["role"], row["address"], row["failover"]) == ("shop", "Started", address, "yes")
         shop.scale(1)
         live.await_more(writer)
         (host,) = live.resource("shop").nodes

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from math import inf
 
+from hamgr.executor.replicas import ReplicaState
 from hamgr_agents.monitoring import UNWATCHED_S
 from hamgr_agents.replication.care import Do, Master, Replica, Step, is_alone, next_step, why_alone
 from hamgr_agents.replication.continuity import (
@@ -96,6 +97,7 @@ class State:
     alone: bool = False
     foreign: str = ""
     older: bool = False
+    kind: ReplicaState = ReplicaState.UNKNOWN
 
 
 # -- the master --------------------------------------------------------------------------------------------------------
@@ -364,7 +366,12 @@ def tend_replica(group: Group, since: Since) -> State:
     if _is_incomplete(group, record, seen):
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             stop_receiving(session)  # or it would count as the second copy
-        return State(f"kept out: {seen.why_no_copy(had_filter=True)}", "it may lack rows", broken=True)
+        return State(
+            f"kept out: {seen.why_no_copy(had_filter=True)}",
+            "it may lack rows",
+            broken=True,
+            kind=ReplicaState.DIVERGED,
+        )
     if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
@@ -402,7 +409,12 @@ def tend_replica(group: Group, since: Since) -> State:
         if not master.read_only:
             _disarm(group, record, seen)
         order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
-        return State(f"kept out: its data are no copy of the set's; {order}", "it has other data", broken=True)
+        return State(
+            f"kept out: its data are no copy of the set's; {order}",
+            "it has other data",
+            broken=True,
+            kind=ReplicaState.DIVERGED,
+        )
     if apart and record.is_guess and master.read_only:  # it may be the real master
         return _beside_a_guess(group, group.name(record.master), seen, master)
     if _is_unrelated(group, record, apart=bool(apart)):
@@ -419,7 +431,7 @@ def tend_replica(group: Group, since: Since) -> State:
         return State(told, told, broken=True, stranded=not master.read_only)
     if seen.is_member and seen.replication is not None and seen.replication.broken and seen.is_behind_its_log():
         told = "replication stopped: its gtid_slave_pos is behind its binary log, so it needs a new copy of the data"
-        return State(told, told, broken=True, stranded=not master.read_only)
+        return State(told, told, broken=True, stranded=not master.read_only, kind=ReplicaState.BROKEN)
     if not master.read_only:
         _end_lost_connection(group, record.master, seen.replication)
     if not master.read_only and (
@@ -455,7 +467,15 @@ def _excluded(group: Group, cause: Cause, seen: Seen, master: Seen) -> State:
     why = explain(cause, group.names[group.me])
     known = seen.state.joined(master.state)  # GTIDs cannot select anything for the ledger; a reseed keeps the logs
     needs_review = cause is Cause.MASTER_ROLLED_BACK  # it has the only copy of acknowledged rows
-    return State(f"kept out: {why}", why, broken=True, apart=seen.state, masters=known, older=needs_review)
+    return State(
+        f"kept out: {why}",
+        why,
+        broken=True,
+        apart=seen.state,
+        masters=known,
+        older=needs_review,
+        kind=ReplicaState.DIVERGED,
+    )
 
 
 def _end_lost_connection(group: Group, master: int, now: Replication | None) -> None:
@@ -551,7 +571,7 @@ def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers)
     told = f"kept out: it has transactions that {master} never had, up to {apart}"
     older = not record.has_had_a_part(group.me)
     reads = f"it has diverged from the master; `hamgr reseed {group.names[group.me]}` replaces its data by a copy"
-    return State(told, reads, broken=True, apart=apart, masters=masters, older=older)
+    return State(told, reads, broken=True, apart=apart, masters=masters, older=older, kind=ReplicaState.DIVERGED)
 
 
 def _unrelated(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
@@ -633,9 +653,11 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
     if now is None:
         return State(master_trouble or "follows nobody yet", "it follows nobody")
     if now.broken:
-        return State(f"replication stopped: {now.trouble}", "its replication has stopped", broken=True)
+        return State(
+            f"replication stopped: {now.trouble}", "its replication has stopped", broken=True, kind=ReplicaState.BROKEN
+        )
     if own := seen.why_no_copy(had_filter=False):
-        return State(f"kept out: {own}", "it has diverged from the master", broken=True)
+        return State(f"kept out: {own}", "it has diverged from the master", broken=True, kind=ReplicaState.DIVERGED)
     receives = now.io == "Yes" and now.sql
     idle_s = since(f"{name} receives nothing", not receives)
     if not receives:
@@ -648,7 +670,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
     if lag := since.lately(
         f"{name} lags", f"{_rounded(behind)} s behind" if behind > group.terms.lag_s else "", _LAGS_S
     ):
-        return State(lag, f"it is {lag}")
+        return State(lag, f"it is {lag}", kind=ReplicaState.LAGGING)
     if blocked_s >= _CATCH_UP_S:
         return State("replication waits for a lock that a session holds", fit=group.me in record.armed)
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)

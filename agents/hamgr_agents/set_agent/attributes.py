@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from hamgr.executor.agent import ActionContext
-from hamgr.executor.sets import READS, STATE, UNTENDED, WRITES, promotion_score
+from hamgr.executor.replicas import ReplicaState, ReplicaStatus
+from hamgr.executor.sets import READS, UNTENDED, WRITES, promotion_score
 
 SCORE_HEIR, SCORE_MASTER, SCORE_FIRST, SCORE_BEHIND, SCORE_NEVER = 2000, 1000, 10, 1, "-INFINITY"
 
@@ -20,17 +21,19 @@ def unpromotable(ctx: ActionContext) -> Mapping[str, str | None]:
     return promotion_score(ctx.instance, SCORE_NEVER)
 
 
-def state_attribute(ctx: ActionContext, told: str) -> dict[str, str | None]:
-    return {f"{STATE}{ctx.instance}": told or None}
+def state_attribute(ctx: ActionContext, told: str, kind: ReplicaState = ReplicaState.UNKNOWN) -> dict[str, str | None]:
+    return ReplicaStatus(kind if told else ReplicaState.SYNCED, told).to_attributes(ctx.instance)
 
 
 def write_attributes(ctx: ActionContext, why: str, untended: str = "") -> dict[str, str | None]:
     return {f"{WRITES}{ctx.instance}": why or None, f"{UNTENDED}{ctx.instance}": untended or None}
 
 
-def instance_attributes(ctx: ActionContext, score: int | str | None, told: str, reads: str) -> Mapping[str, str | None]:
+def instance_attributes(
+    ctx: ActionContext, score: int | str | None, told: str, reads: str, kind: ReplicaState = ReplicaState.UNKNOWN
+) -> Mapping[str, str | None]:
     return {
         **promotion_score(ctx.instance, score),
-        **state_attribute(ctx, told),
+        **state_attribute(ctx, told, kind),
         **({f"{READS}{ctx.instance}": reads} if reads else {}),
     }

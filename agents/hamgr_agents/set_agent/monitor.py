@@ -214,7 +214,9 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
             score = unpromotable(ctx) if hangs and ctx.interval_ms and not promoted else {}
             attributes = {**result.attributes, **state_attribute(ctx, said(error)), **waits, **reads, **score}
             return replace(result, rc=rc, reason=result.reason if result.acted else said(error), attributes=attributes)
-        attributes = dict(instance_attributes(ctx, self._score(ctx, record, state), state.told, state.reads))
+        attributes = dict(
+            instance_attributes(ctx, self._score(ctx, record, state), state.told, state.reads, state.kind)
+        )
         may_replace = (ctx.text("on_divergence") == "reseed" and not state.older) or "order_reseed" in ctx.meta
         saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
         if saved is not None and (state.stranded or (state.apart and may_replace)):

@@ -34,8 +34,9 @@ from hamgr.executor.ocf import rc_text, status_text
 from hamgr.executor.sets import AILING, STATE
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
-from hamgr.kube.objects import LABEL_RESOURCE, POD, Obj, home_of, instance_of, is_terminating
+from hamgr.kube.objects import LABEL_RESOURCE, POD, SERVICE, Obj, home_of, instance_of, is_terminating
 from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
+from hamgr.kube.services import format_address
 from hamgr.planner.placement.node_bans import is_ours
 from hamgr.planner.placement.stage import drop_repaired_failures
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
@@ -103,6 +104,7 @@ class Draft:
             kind=kinds.get(rsc.variant, "primitive"),
             agent=_agent(rsc),
             purpose="" if rsc.primitive is None else capabilities_of(self.agents, rsc.primitive.agent).purpose,
+            address=self._find_address(rsc),
             role=ROLE_NAMES[_role(rsc)],
             nodes=tuple(node.name for node in rsc.running_on),
             pending=pending.get(rsc.id, ""),
@@ -119,6 +121,11 @@ class Draft:
             parking=parking,
             children=tuple(self._resource(child, pending) for child in rsc.children),
         )
+
+    def _find_address(self, rsc: Resource) -> str:
+        held = holdings_of(rsc.primitive)
+        service = self.cache.get(SERVICE, held.service, held.namespace) if self.cache and held.service else None
+        return format_address(service) if service else ""
 
     def _without_pod(self, leaves: Iterable[Resource]) -> Iterator[Finding]:
         """In maintenance no monitor would tell."""

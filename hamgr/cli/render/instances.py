@@ -1,0 +1,48 @@
+"""The rows of `hamgr list instances`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from hamgr.api.status import BLOCKS_FAILOVER, REPLICA, ResourceStatus, StatusDoc
+from hamgr.cib.instances import base_of
+from hamgr.cib.model import Cib
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.tree import primitives, values_of
+from hamgr.executor.replicas import ReplicaStatus
+from hamgr.executor.sets import UNPROMOTED, is_in_step
+
+
+def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
+    """Yield a row for each instance that runs a pod."""
+    applications = {base_of(one.id) for one in primitives(cib) if holdings_of(one).has_pod}
+    addresses = {leaf.id: leaf.address for leaf in status.leaves()}
+    services = [(addresses[one.id], values_of(one)) for one in primitives(cib) if addresses.get(one.id)]
+    attributes = {node.name: node.attributes for node in status.nodes}
+    for top in status.resources:
+        for leaf in (leaf for leaf in top.leaves() if base_of(leaf.id) in applications):
+            is_replica = leaf.role == UNPROMOTED
+            wanted = (base_of(leaf.id), "unpromoted" if is_replica else "promoted")
+            own = [address for address, p in services if (p.get("resource"), p.get("role", "promoted")) == wanted]
+            there = attributes.get(leaf.nodes[0], {}) if leaf.nodes else {}
+            lag = ReplicaStatus.from_attributes(leaf.id, there).text or "in sync"
+            yield {
+                "instance": leaf.id,
+                "role": "FAILED" if leaf.failed else leaf.pending or leaf.role,
+                "node": ", ".join(leaf.nodes),
+                "address": ", ".join(own) if leaf.nodes else "",
+                "lag": lag if is_replica and leaf.purpose == REPLICA else "",
+                "failover": _judge_failover(status, top, leaf, there) if leaf.nodes else "",
+            }
+
+
+def _judge_failover(status: StatusDoc, top: ResourceStatus, leaf: ResourceStatus, there: Mapping[str, str]) -> str:
+    if leaf.maintenance or leaf.blocked or not leaf.managed:
+        return "no (unmanaged)"
+    subjects = ("", top.id, *(part.id for part in top.leaves()), *leaf.nodes)
+    codes = [finding.code for finding in status.found if (finding.resource or finding.node) in subjects]
+    if blocking := BLOCKS_FAILOVER.intersection(codes):
+        return f"no ({min(blocking)})"
+    if leaf.role == UNPROMOTED:
+        return "can take over" if is_in_step(leaf.id, there) else "cannot take over"
+    return "yes, by moving its disk" if "master-alone" in codes else "yes"
