@@ -77,11 +77,11 @@ class Host(Machine):
     def _root(self) -> Path:
         return Path(f"/proc/{self.running().pid}/root")
 
-    def kill_container(self, namespace: str, pod: str, container: str | None) -> bool:
-        """SIGKILL a pod's containers, or one; return whether any ran here. Raises OSError, SandboxError."""
+    def kill_container(self, namespace: str, pod: str, container: str | None, number: int = signal.SIGKILL) -> bool:
+        """Signal a pod's containers, or one; return whether any ran here. Raises OSError, SandboxError."""
         if self._real:
-            return real_containers.kill_container(self._root(), namespace, pod, container)
-        return bool(containers.kill_container(self.home / "kubelet", namespace, pod, container))
+            return real_containers.kill_container(self._root(), namespace, pod, container, number)
+        return bool(containers.kill_container(self.home / "kubelet", namespace, pod, container, number))
 
     def signal_runtime(self, number: int) -> None:
         """Send a signal to the container runtime alone. Raises OSError, SandboxError."""

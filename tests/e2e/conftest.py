@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 
 import pytest
+from fixtures.back_end import IS_REAL
 from fixtures.etcd import require_etcd
 from fixtures.kvset.cluster import install
 from fixtures.live_cluster import LiveCluster
@@ -40,3 +41,6 @@ def live(_sandbox: LiveCluster, request: pytest.FixtureRequest) -> Iterator[Live
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """The longest file first: or it would run alone at the end."""
     items.sort(key=lambda item: item.path.name != "test_sick_hosts.py")
+    if IS_REAL:  # one back-off of a real kubelet can use up a test's own limit
+        for item in items:
+            item.add_marker(pytest.mark.timeout(900), append=False)

@@ -18,7 +18,6 @@ from hamgr_sandbox.demo.faults import REPLICATED_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.examples import REPLICATED
-from hamgr_sandbox.node.containers import kill_container
 
 from hamgr.kube.objects import name_of, uid_of
 
@@ -82,8 +81,8 @@ def test_a_set_is_looked_after_while_the_api_server_is_away(stage):
     master, replica = stage.instance(master=True), stage.instance(master=False)
 
     def send(pod: dict, number: int) -> None:
-        kubelet = stage.sandbox.layout.node(pod["spec"]["nodeName"]) / "kubelet"
-        assert kill_container(kubelet, NAMESPACE, name_of(pod), pod["spec"]["containers"][0]["name"], number)
+        host = stage.sandbox.host(pod["spec"]["nodeName"])
+        assert host.kill_container(NAMESPACE, name_of(pod), pod["spec"]["containers"][0]["name"], number)
 
     def is_away() -> bool:
         return any(found.code == "api-silent" for found in stage.status().findings)

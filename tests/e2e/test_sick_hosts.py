@@ -29,6 +29,9 @@ from hamgr.kube.pods import is_ready
 from hamgr.kube.services import left_over
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300)]
+needs_unready_pods = pytest.mark.skipif(
+    IS_REAL, reason="Kubernetes 1.34 leaves pods ready, and serving, when their kubelet itself reports NotReady"
+)
 
 
 @pytest.fixture(scope="module")
@@ -79,6 +82,7 @@ def test_a_kubelet_that_does_not_work(live: LiveCluster, how: str) -> None:
     assert "Kubernetes counts its node as not ready" in told[-1]
 
 
+@needs_unready_pods
 def test_a_container_runtime_that_hangs(live: LiveCluster) -> None:
     """Its kubelet lives and says so; what runs there is fenced, since nobody can stop it."""
     host, before, fences = live.host(), live.identity(), len(live.fences())
@@ -110,6 +114,7 @@ def test_an_api_server_that_is_away_for_longer_than_nodes_may_be_silent(live: Li
     assert len(live.fences()) == fences
 
 
+@needs_unready_pods
 def test_a_restarted_kubelet_that_is_not_ready_at_first(live: LiveCluster) -> None:
     """Its first report may come before its first look at the runtime, and Kubernetes marks the pods as not ready."""
     host, identity, fences = live.host(), live.identity(), len(live.fences())

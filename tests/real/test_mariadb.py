@@ -85,19 +85,15 @@ def test_the_audit_fails_when_commits_are_not_synced(cluster):
 
 
 def test_a_node_is_replaced_by_a_new_one(cluster, tmp_path):
-    def apply_with_present_nodes():
-        text = CLUSTER_FILE.partition("constraints:")[0].replace("n1, n2, n3", ", ".join(cluster.sandbox.node_names))
-        (tmp_path / "cluster.yaml").write_text(text)
-        cluster.order("apply", "-f", str(tmp_path / "cluster.yaml"))
-
+    file = tmp_path / "cluster.yaml"
+    file.write_text(CLUSTER_FILE.partition("constraints:")[0].replace("n1, n2, n3", "n1, n2, n3, n4"))
     with cluster.writing() as writer:
         old, new = cluster.serving_node(), cluster.sandbox.add_node()
-        apply_with_present_nodes()
+        cluster.order("apply", "-f", str(file))
         cluster.until(lambda: cluster.quiet() and len(cluster.status().nodes) == 4)
         cluster.order("move", "database", new, "--once")
         cluster.until(lambda: cluster.serving_node() == new)
         cluster.sandbox.remove_node(old)
-        apply_with_present_nodes()
     assert cluster.lost_rows(writer) == set()
     nodes = {node["metadata"]["name"] for node in cluster.request("get", "/api/v1/nodes")["items"]}
     assert nodes == {"n1", "n2", "n3", "n4"} - {old}

@@ -9,8 +9,8 @@ from pathlib import Path
 _TASKS = "run/containerd/io.containerd.runtime.v2.task/k8s.io"
 
 
-def kill_container(node_root: Path, namespace: str, pod: str, container: str | None) -> bool:
-    """SIGKILL the first process of a pod's containers, or of one; return whether any was running."""
+def kill_container(node_root: Path, namespace: str, pod: str, container: str | None, number: int) -> bool:
+    """Signal the first process of a pod's containers, or of one; return whether any was running."""
     wanted = {"container-type": "container", "sandbox-namespace": namespace, "sandbox-name": pod}
     if container:
         wanted["container-name"] = container
@@ -22,7 +22,7 @@ def kill_container(node_root: Path, namespace: str, pod: str, container: str | N
                 # The number is valid in the node's PID namespace only, so the signal goes through the node's /proc.
                 process = os.open(node_root / "proc" / str(int((task / "init.pid").read_text())), os.O_DIRECTORY)
                 try:
-                    signal.pidfd_send_signal(process, signal.SIGKILL)
+                    signal.pidfd_send_signal(process, number)
                 finally:
                     os.close(process)
                 killed = True
