@@ -12,7 +12,7 @@ BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 REAL_TESTS = tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
-.PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb screenshots manifests soak incidents clean
+.PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 18
@@ -75,6 +75,9 @@ screenshots: setup-tests ## docs/web-*.png: hamgr web on a sandbox whose databas
 
 deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/hamgr_VERSION_ARCH.deb
 	@tools/deb $(BIN)/python
+
+image: setup ## the hamgr container image as an OCI archive, build/hamgr-image.tar, without a container engine (IMAGE=REPOSITORY/hamgr:TAG)
+	@$(BIN)/python -m hamgr_sandbox.oci $(or $(IMAGE),localhost/hamgr:$(shell sed -n "s/^appVersion: //p" config/chart/Chart.yaml)) build/hamgr-image.tar
 
 manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 	$(BIN)/python tools/manifests.py

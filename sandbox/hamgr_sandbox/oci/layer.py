@@ -16,6 +16,19 @@ class BuildError(Exception):
     """An image cannot be built; the text names what is missing."""
 
 
+def list_programs(packages: Iterable[str]) -> list[str]:
+    """Return the paths of the programs of installed Debian packages."""
+    paths = _query_dpkg("--listfiles", *packages).splitlines()
+    return [path for path in paths if re.fullmatch(r"(/usr)?/bin/[^/]+", path) and os.path.exists(path)]
+
+
+def _query_dpkg(*arguments: str) -> str:
+    try:
+        return subprocess.run(["dpkg-query", *arguments], capture_output=True, text=True, check=False).stdout
+    except FileNotFoundError as error:
+        raise BuildError("images are built from Debian packages, and this machine has no dpkg-query") from error
+
+
 class Layer:
     """Files by their absolute path in the image. They belong to root and are readable by all, unless stated."""
 
@@ -40,6 +53,14 @@ class Layer:
         for library in map(Path, set(re.findall(r"(/\S+) \(0x", listed))):
             if bundled is None or not library.is_relative_to(bundled):
                 self.add_installed(library)
+
+    def add_copyrights(self) -> None:
+        """Add the copyright file of each Debian package that the layer has a file of."""
+        files = [str(source) for _, source in self._entries.values() if isinstance(source, Path)]
+        # dpkg knows some files by their path from before /bin and /lib moved below /usr.
+        names = [name for file in files if file.startswith("/usr/") for name in (file, file.removeprefix("/usr"))]
+        for package in set(re.findall(r"^([-+.a-z0-9]+)[:,]", _query_dpkg("--search", *names), re.MULTILINE)):
+            self.add_installed(Path("/usr/share/doc", package, "copyright"))
 
     def add_installed(self, path: Path) -> None:
         """Add a file at its own path, with each symbolic link on the way to it."""

@@ -12,14 +12,11 @@ from packaging.requirements import Requirement
 
 from hamgr_sandbox import kvapp
 from hamgr_sandbox.etcd import find_etcd
-from hamgr_sandbox.oci.layer import SEARCH_PATH, Layer
+from hamgr_sandbox.oci.layer import SEARCH_PATH, Layer, list_programs
 from hamgr_sandbox.oci.store import Recipe
 
-_SHELL_TOOLS = """
-    sh bash awk base64 basename cat chgrp chmod chown cmp cp cut date dd df dirname du echo env expr false find flock
-    grep head hostname id kill ln ls mkdir mkfifo mktemp mv nice nohup od printf ps readlink rm rmdir sed seq setpriv
-    sha256sum sleep sort stat sync tail tar tee test timeout touch tr true uname uniq wc xargs
-"""
+_SHELL_PACKAGES = ("bash", "coreutils", "dash", "diffutils", "findutils", "grep", "gzip", "hostname", "procps", "sed")
+_SHELL_TOOLS = ("/bin/sh", "awk", "flock", "getent", "setpriv", "setsid", "tar")
 _MARIADB_TOOLS = """
     mariadbd mysqld mariadbd-safe mariadbd-safe-helper mysqld_safe mysqld_safe_helper mariadb mysql mariadb-admin
     mysqladmin mariadb-install-db mariadb-backup mariadb-binlog mariadb-dump mbstream my_print_defaults resolveip socat
@@ -42,7 +39,7 @@ _PYTHON = Path(sys.base_exec_prefix, "bin", f"python{sysconfig.get_python_versio
 
 def _build_shell() -> Layer:
     layer = Layer()
-    layer.add_programs([*_SHELL_TOOLS.split(), "/bin/sh", "/bin/bash"])
+    layer.add_programs([*_SHELL_TOOLS, *list_programs(_SHELL_PACKAGES)])
     users = {"root": 0, "mysql": _MYSQL_USER, "nonroot": 65532}
     layer.add_text("/etc/passwd", "".join(f"{name}:x:{uid}:{uid}::/:/bin/sh\n" for name, uid in users.items()))
     layer.add_text("/etc/group", "".join(f"{name}:x:{uid}:\n" for name, uid in users.items()))
@@ -105,6 +102,13 @@ def _build_hamgr() -> Layer:
     info = site / f"hamgr-{hamgr.version}.dist-info"
     layer.add_text(info / "METADATA", f"Metadata-Version: 2.1\nName: hamgr\nVersion: {hamgr.version}\n")
     layer.add_text(info / "entry_points.txt", hamgr.read_text("entry_points.txt") or "")
+    for file in hamgr.files or ():
+        if file.name == "LICENSE":
+            layer.add_file(info / file.name, Path(file.locate()))
+    for name in ("/etc/ssl/certs/ca-certificates.crt", "/usr/lib/ssl/cert.pem"):  # for alerts to HTTPS webhooks
+        layer.add_installed(Path(name))
+    for folder in map(Path, ("/usr/share/common-licenses", "/usr/share/zoneinfo")):
+        layer.add_tree(folder, folder, skip=("posix", "right"))
     for script in hamgr.entry_points.select(group="console_scripts"):
         text = f"#!{_VENV}/bin/python\nfrom {script.module} import {script.attr}\nraise SystemExit({script.attr}())\n"
         layer.add_text(_VENV / "bin" / script.name, text, 0o755)

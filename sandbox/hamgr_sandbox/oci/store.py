@@ -34,7 +34,8 @@ class Recipe:
 class ImageStore:
     """Builds images into a directory. A layer that several images share is built once. Not thread-safe."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, *, with_copyrights: bool = False) -> None:
+        self._with_copyrights = with_copyrights
         self._blobs = directory / "blobs" / "sha256"
         self._blobs.mkdir(parents=True, exist_ok=True)
         self._unfinished = directory / "unfinished"
@@ -62,7 +63,10 @@ class ImageStore:
 
     def _build_layer(self, make: Callable[[], Layer]) -> Descriptor:
         if make not in self._layers:
-            make().write(self._unfinished)
+            layer = make()
+            if self._with_copyrights:
+                layer.add_copyrights()
+            layer.write(self._unfinished)
             self._layers[make] = self._commit_blob(_LAYER_TYPE)
         return self._layers[make]
 
@@ -82,7 +86,7 @@ def write_archive(recipe: Recipe, reference: str, path: Path) -> None:
     with tempfile.TemporaryDirectory(dir=path.parent) as scratch:
         layout = Path(scratch)
         names = {"org.opencontainers.image.ref.name": reference, "io.containerd.image.name": reference}
-        manifest = ImageStore(layout).build(recipe) | {"annotations": names}
+        manifest = ImageStore(layout, with_copyrights=True).build(recipe) | {"annotations": names}
         (layout / "index.json").write_text(json.dumps({"schemaVersion": 2, "manifests": [manifest]}))
         (layout / "oci-layout").write_text(json.dumps({"imageLayoutVersion": "1.0.0"}))
         with tarfile.open(path, "w") as archive:
