@@ -6,7 +6,7 @@ before that queue is empty: *recorded before acted upon* is what lets the next l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from operator import attrgetter, is_
 from typing import Any, TypeGuard
@@ -28,7 +28,7 @@ from hamgr.scheduler.transition import GraphAction
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.revisions import CONFIG_OWNER
-from hamgr.store.values import Json, Snapshot
+from hamgr.store.values import Json, Snapshot, encode
 
 STATE = "state/"
 NODES = "state/nodes/"
@@ -42,6 +42,7 @@ TEMPLATES = "templates/"  # outside of STATE: large, and they may hold literal p
 """Followed by the primitive of a globally-unique clone: what its instances have on record together, by their agent."""
 
 _BATCH = 100  # keys a transaction, below etcd's limit
+_BATCH_BYTES = 1_000_000  # etcd takes 1.5 MB
 
 log = structlog.get_logger(__name__)
 
@@ -73,7 +74,7 @@ class WriteQueue:
         """Write everything; False when etcd does not answer now (nothing is lost: call again). Raises Deposed."""
         self.is_behind = False
         while self._waiting:
-            batch = dict(sorted(self._waiting.items(), key=_place)[:_BATCH])
+            batch = _limit_bytes(sorted(self._waiting.items(), key=_place)[:_BATCH])
             puts = {key: value for key, value in batch.items() if value is not None}
             deletes = [key for key, value in batch.items() if value is None]
             try:
@@ -87,6 +88,18 @@ class WriteQueue:
                     del self._waiting[key]
             self._on_written(batch)
         return True
+
+
+def _limit_bytes(writes: Iterable[tuple[str, Json | None]]) -> dict[str, Json | None]:
+    """Return the first writes that fit into one transaction, and at least one."""
+    batch: dict[str, Json | None] = {}
+    size = 0
+    for key, value in writes:
+        size += len(key) + len(encode(value))
+        if batch and size > _BATCH_BYTES:
+            break
+        batch[key] = value
+    return batch
 
 
 def _place(write: tuple[str, Json | None]) -> int:

@@ -55,6 +55,7 @@ CHANNEL_OPTIONS = (
     ("grpc.http2.lookahead_bytes", 4 << 20),  # the window, then
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 1000),
+    ("grpc.dns_min_time_between_resolutions_ms", 1000),  # a restarted pod has a new address; the default is 30 s
     ("grpc.max_receive_message_length", 64 << 20),
 )
 AVOID_FAILED_S = 2.0
@@ -405,6 +406,15 @@ def _details(error: BaseException) -> str:
     return str(details or error or type(error).__name__).strip()
 
 
+def is_token_void(words: str) -> bool:
+    """Whether an error asks for a new login. Any change of etcd's users or roles outdates all JWT tokens."""
+    return (
+        "invalid auth token" in words
+        or "revision of auth store is old" in words
+        or "revision in header is old" in words
+    )
+
+
 def _translated(error: BaseException, config: StoreConfig) -> Exception:
     words = _details(error)
     if isinstance(error, _TRANSIENT):
@@ -412,7 +422,7 @@ def _translated(error: BaseException, config: StoreConfig) -> Exception:
     if not isinstance(error, grpc.RpcError):
         return StoreError(f"etcd refused: {words}")
     code = error.code()
-    if "invalid auth token" in words or code is grpc.StatusCode.UNAUTHENTICATED:
+    if is_token_void(words) or code is grpc.StatusCode.UNAUTHENTICATED:
         return _TokenVoid(words)
     if "invalid user ID or password" in words:
         return StoreAuthError(f"etcd does not accept user {config.user!r} with this password: correct one of them")
@@ -423,6 +433,8 @@ def _translated(error: BaseException, config: StoreConfig) -> Exception:
         return StoreAuthError(f"etcd denies {who} access below {config.prefix}: grant its role readwrite there")
     if "lease not found" in words:
         return LeaseLost(f"etcd does not know this lease any more: {words}")
+    if "larger than max" in words:  # gRPC's limit, with both sizes; no other member would take it
+        return StoreError(f"a request to etcd or its answer is too large, in bytes: {words}")
     if "space exceeded" in words:
         return StoreUnavailable("etcd is out of space and takes no writes: compact, defragment and disarm its alarm")
     if code in (*_MEMBER_FAILED, grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.ABORTED):

@@ -16,7 +16,7 @@ from typing import Any
 import structlog
 
 from hamgr.store.checks import Check, Checks, Reader
-from hamgr.store.connection import Connection, StreamEnded, WatchRefused
+from hamgr.store.connection import Connection, StreamEnded, WatchRefused, is_token_void
 from hamgr.store.errors import StoreClosed, StoreError
 from hamgr.store.values import Change, Entry, Snapshot, difference, entry_of
 
@@ -92,7 +92,7 @@ class Watch:
             self._catch_up_after_interruption()
 
     def _note_end(self, error: StreamEnded) -> None:
-        if "invalid auth token" in str(error):
+        if is_token_void(str(error)):
             self._connection.refresh_token()
         if isinstance(error, WatchRefused):
             self._stopped.wait(RETRY_S)

@@ -258,6 +258,28 @@ def test_access_tokens_void_after_a_restart_are_renewed(guarded_server: EtcdServ
     store.close()
 
 
+def test_a_new_user_does_not_lock_out_jwt_tokens(guarded_server: EtcdServer, certificates: Certificates) -> None:
+    guarded_server.stop()
+    guarded_server.extra_args = [f"--auth-token=jwt,priv-key={certificates.key},sign-method=HS256"]
+    guarded_server.start()
+    context = ssl.create_default_context(cafile=str(certificates.ca))
+
+    def post(path: str, headers: dict[str, str], **body: str) -> Any:
+        request = urllib.request.Request(
+            f"{guarded_server.endpoint}/v3/auth/{path}", json.dumps(body).encode(), headers
+        )
+        return json.load(urllib.request.urlopen(request, timeout=10, context=context))
+
+    store = Store(settings(guarded_server, ca=certificates.ca, user="hamgr", password="secret"))
+    try:
+        store.transact(puts={"x": 1})
+        token = post("authenticate", {}, name="root", password="root-secret")["token"]
+        post("user/add", {"Authorization": token}, name="other", password="other")
+        assert store.read().values == {"x": 1}
+    finally:
+        store.close()
+
+
 def test_a_user_is_harmless_where_etcd_has_no_users(tls_server: EtcdServer, certificates: Certificates) -> None:
     store = Store(settings(tls_server, ca=certificates.ca, user="hamgr", password="secret"))
     assert store.read().values == {}
