@@ -56,6 +56,7 @@ _PROBE_S = 1.0
 _WINDOW_S = 30
 _RELIST_S = 300.0
 _LONGEST_BACKOFF_S = 2.0
+_LONGEST_THROTTLE_S = 60.0
 _WAIT_SLICE_S = 0.25
 _SPREAD_S = 0.002  # by which one who waits looks later, for each other one who does
 _BREAK_S = 5.0
@@ -357,9 +358,12 @@ class _Reflector:
                 self._revision = ""
             except Exception as error:  # noqa: BLE001  one odd answer must not end the watching
                 failures += 1
-                self._revision = ""  # after an outage nobody knows whether the same history goes on: list anew
                 self._note(error, failures)
                 pause = doubled(0.1, failures, _LONGEST_BACKOFF_S) * random.uniform(0.5, 1.0)
+                if isinstance(error, KubeError) and error.code == 429:  # a list would add to the server's load
+                    pause += min(max(0.0, error.retry_after or 0.0), _LONGEST_THROTTLE_S)
+                else:
+                    self._revision = ""  # after an outage nobody knows whether the same history goes on: list anew
                 self._cache.stopping.wait(pause)
 
     def interrupt(self) -> None:
@@ -448,7 +452,7 @@ class _Reflector:
         with self._kube.watch(
             self._path, self._revision, window_s=self._window_s, silence_s=self._window_s + 5.0
         ) as stream:
-            self._stream = stream
+            self._stream, self.trouble = stream, None
             self.streaming = not self._cache.stopping.is_set()
             try:
                 if not self.streaming:
@@ -458,7 +462,6 @@ class _Reflector:
                     self._revision = revision_of(obj) or self._revision
                     if change in ("ADDED", "MODIFIED", "DELETED") and self._keeps(obj):
                         self._cache.apply(self, [(change, _trimmed(obj))])
-                self.trouble = None
             finally:
                 self.streaming = False
                 self._stream = None

@@ -11,14 +11,18 @@ import os
 import socket
 import threading
 import time
+from collections.abc import Callable
+from concurrent.futures import Future, wait
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from hamgr.kube.errors import BadConfiguration
+from hamgr.kube.errors import BadConfiguration, Unavailable
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _RELOAD_S = 10.0
+_REFRESH_WAIT_S = 0.1  # enough to read a rotated token file
+_ABANDON_S = 120.0  # a plugin that has not answered by then is run again
 _HEADERS_LAST_S = 10.0  # the client renews a token minutes before it expires
 
 
@@ -58,8 +62,10 @@ class Connection:
         self._lock = threading.Lock()
         self._loaded_at = time.monotonic()
         self._settings, self.rest = _load(config)
-        self._headers: dict[str, str] = {}
-        self._headers_at = float("-inf")
+        self._headers: dict[str, str] | None = None
+        self._refreshed_at = float("-inf")
+        self._refresh = self._reload = Future[None]()
+        self._refresh.set_result(None)
 
     @property
     def server(self) -> str:
@@ -70,33 +76,81 @@ class Connection:
         """The full URL of a path that begins with a slash."""
         return self.server.rstrip("/") + path
 
-    def headers(self) -> dict[str, str]:
-        """The headers that authenticate a request; short-lived tokens are renewed here. Do not change them.
+    def headers(self, timeout_s: float = KubeConfig().read_timeout_s) -> dict[str, str]:
+        """The headers that authenticate a request. Do not change them. Raises Unavailable.
 
-        The client is not asked each time: it sets itself up anew for the answer.
+        Tokens are renewed in the background, since a credential plugin may hang. The last ones serve meanwhile.
         """
         with self._lock:
-            if time.monotonic() - self._headers_at >= _HEADERS_LAST_S:
-                said = self._settings.auth_settings().values()
-                self._headers = {str(a["key"]): str(a["value"]) for a in said if a["in"] == "header" and a["value"]}
-                self._headers_at = time.monotonic()
-            return self._headers
+            if self._is_due(self._refresh, self._refreshed_at, _HEADERS_LAST_S):
+                self._refresh, self._refreshed_at = _run_in_background(self._read_headers), time.monotonic()
+            refresh, patience_s = self._refresh, self._refreshed_at + _REFRESH_WAIT_S - time.monotonic()
+        if self._headers is None:
+            _await_credentials(refresh, timeout_s)
+        elif not refresh.done():
+            wait([refresh], min(patience_s, timeout_s))
+        return self._headers or {}
 
-    def renew(self) -> bool:
-        """Read the credentials again (they are rotated under a running daemon). False: that was just done."""
+    def renew(self, timeout_s: float = KubeConfig().read_timeout_s) -> bool:
+        """Read the credentials again (they are rotated under a running daemon). False: that was just done.
+
+        Raises BadConfiguration, Unavailable.
+        """
         with self._lock:
-            self._headers_at = float("-inf")
-            if time.monotonic() - self._loaded_at < _RELOAD_S:
+            if self._refresh.done():
+                self._refreshed_at = float("-inf")
+            if self._is_due(self._reload, self._loaded_at, _RELOAD_S):
+                self._reload, self._loaded_at = _run_in_background(self._load_again), time.monotonic()
+            elif self._reload.done():
                 return False
-            self._loaded_at = time.monotonic()
-            old = self.rest
-            self._settings, self.rest = _load(self._config)
-        old.close()
+            reload = self._reload
+        _await_credentials(reload, timeout_s)
         return True
+
+    @staticmethod
+    def _is_due(last: Future[None], began: float, interval_s: float) -> bool:
+        return time.monotonic() - began >= (interval_s if last.done() else _ABANDON_S)
+
+    def _read_headers(self) -> None:
+        settings = self._settings
+        said = settings.auth_settings().values()
+        with self._lock:
+            if settings is self._settings:  # else a reload has overtaken this
+                self._headers = {str(a["key"]): str(a["value"]) for a in said if a["in"] == "header" and a["value"]}
+
+    def _load_again(self) -> None:
+        loaded = _load(self._config)
+        with self._lock:
+            old, (self._settings, self.rest) = self.rest, loaded
+        old.close()
+        self._read_headers()
 
     def close(self) -> None:
         """Drop the pooled connections."""
         self.rest.close()
+
+
+def _run_in_background(work: Callable[[], None]) -> Future[None]:
+    """Not in a pool, whose threads a process waits for when it exits."""
+    future = Future[None]()
+
+    def run() -> None:
+        try:
+            work()
+            future.set_result(None)
+        except Exception as error:  # noqa: BLE001  raised again in whoever waits
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="kube credentials", daemon=True).start()
+    return future
+
+
+def _await_credentials(future: Future[None], timeout_s: float) -> None:
+    try:
+        future.result(timeout_s)
+    except TimeoutError:
+        text = f"no Kubernetes credentials within {timeout_s:.3g} s: check the kubeconfig's credential plugin"
+        raise Unavailable(0, "Timeout", text) from None
 
 
 def _load(config: KubeConfig) -> tuple[Any, Any]:

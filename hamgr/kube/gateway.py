@@ -334,12 +334,12 @@ class Kube:
         try:
             return self._exchange(method, path, body, params, media, timeout_s)
         except Unauthorized:
-            if not self._connection.renew():
+            if not self._connection.renew(timeout_s):
                 raise
         except KubeError as error:
             if error.reason == "TLS":  # its authority may have been replaced: the next request tells
-                with suppress(BadConfiguration):
-                    self._connection.renew()
+                with suppress(BadConfiguration, Unavailable):
+                    self._connection.renew(timeout_s)
             raise
         return self._exchange(method, path, body, params, media, timeout_s)
 
@@ -371,7 +371,7 @@ class Kube:
 
     def _open(self, method: str, path: str, body: Any, params: Mapping[str, str], media: str, timeout_s: float) -> Any:
         """The answer's head; its body is yet to be read. The gates come last, after all that may take time."""
-        headers = {"Accept": JSON, "User-Agent": "hamgr"} | self._connection.headers()
+        headers = {"Accept": JSON, "User-Agent": "hamgr"} | self._connection.headers(timeout_s)
         if body is not None:
             headers["Content-Type"] = media
         timeout: float | tuple[float, float] = (min(self.config.connect_timeout_s, timeout_s), timeout_s)
