@@ -16,6 +16,7 @@ from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord, Pattern, PodRef, Target, VolumeRef
 from hamgr.fencer.seen import AttachmentSeen, NodeSeen, PodSeen, RivalSeen
 from hamgr.kube import nodes, parked, pods, volumes
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -267,6 +268,7 @@ class _VolumeFinder:
         self._kube = kube
         self._node = target.node
         self._by_pv: dict[str, VolumeRef] = {}
+        self._pvs: dict[str, Obj] = {}
         self._former_claims: set[tuple[str, str]] = set()
         self._users: dict[tuple[str, str], set[str]] = defaultdict(set)  # claim: pods
         self._asked: Counter[str] = Counter()
@@ -323,15 +325,17 @@ class _VolumeFinder:
             else:
                 self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind="claim not found"))
             return
-        if not pv_name or str(pv_name) in self._by_pv:
+        if not pv_name:
             return  # an unbound claim has no disk yet
         try:
-            pv = self._read(PV, str(pv_name))
+            pv = self._pvs[pv_name] = self._pvs.get(pv_name) or self._read(PV, str(pv_name))
         except NotFound:
             self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind="volume not found"))
             return
-        self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only)
-        if obstacles.is_to_detach(pv, read_only=read_only):
+        is_used_here = user in self._users[namespace, claim]
+        if is_used_here or not planned:  # a disk that never started must not bar the fence of every node
+            self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only, is_used_here=is_used_here)
+        if pv_name not in self._by_pv and obstacles.is_to_detach(pv, read_only=read_only):
             volume = volumes.volume_of(pv)
             self._by_pv[volume.pv] = VolumeRef(volume.pv, volume.driver, volume.handle, namespace, claim)
 
@@ -361,7 +365,7 @@ class _VolumeFinder:
         for pv in self._kube.list(PV.collection()).items if self._former_claims else []:
             held_for = (pv.get("spec") or {}).get("claimRef") or {}
             claim = (str(held_for.get("namespace")), str(held_for.get("name")))
-            if claim in self._former_claims and name_of(pv) not in self._by_pv and (pv.get("spec") or {}).get("csi"):
+            if claim in self._former_claims and name_of(pv) not in self._by_pv and csi_source(pv):
                 volume = volumes.volume_of(pv)
                 yield VolumeRef(volume.pv, volume.driver, volume.handle, *claim)
 

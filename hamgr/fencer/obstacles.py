@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from hamgr.fencer.reasons import Reason, reason
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.volumes import OF_ONE_POD, claims_among, volume_of
 
 _CLAIM = "persistentVolumeClaim"
@@ -35,13 +36,17 @@ def beside_claims(volumes: Sequence[Mapping[str, Any]], pod: str) -> Iterator[Re
 
 def is_to_detach(pv: Mapping[str, Any], *, read_only: bool) -> bool:
     """Whether a fence takes it from the node: a disk that is written, or that one node has at a time."""
-    return bool((pv.get("spec") or {}).get("csi")) and not (read_only and volume_of(pv).multi_attach)
+    return bool(csi_source(pv)) and not (read_only and volume_of(pv).multi_attach)
 
 
-def of_claim(pv: Mapping[str, Any], claim: str, pod: str, *, read_only: bool) -> Iterator[Reason]:
+def of_claim(
+    pv: Mapping[str, Any], claim: str, pod: str, *, read_only: bool, is_used_here: bool = True
+) -> Iterator[Reason]:
     """Of the PersistentVolume behind a claim. A path that is bound to its node is written from no other."""
     spec = pv.get("spec") or {}
     is_local = "local" in spec or ("hostPath" in spec and spec.get("nodeAffinity"))
-    if not (read_only or is_local or spec.get("csi")):
+    if not (read_only or is_local or csi_source(pv)):
         kind = ", ".join(sorted(spec.keys() - _NO_SOURCES)) or "unknown"
         yield reason("volume-unprovable", volume=claim, pod=pod, kind=kind)
+    if is_used_here and csi_source(pv) and not read_only and (volume := volume_of(pv)).write_back:
+        yield reason("write-back-cache", pv=volume.pv)

@@ -21,17 +21,19 @@ class FencingConfigError(ValueError):
 
 
 # Drivers whose ControllerUnpublish detaches at the hypervisor or storage, without the node's help, and for a machine
-# that they do not know either ask the disk (Azure) or go by the service that runs the machines and refuses to attach a
-# disk twice (EC2, Compute Engine). Not so vSphere and OpenStack, where a machine can be lost from the books and run on.
+# that they do not know either ask the disk (Azure, CBS) or go by the service that runs the machines and refuses to
+# attach a disk twice (EC2, Compute Engine). Not so vSphere and OpenStack, where an unknown machine may run on.
 # What was read in which driver stands in docs/fencing.md ("Which one").
 DEFAULT_DRIVERS = frozenset(
     {
+        "com.tencent.cloud.csi.cbs",
         "disk.csi.azure.com",
         "disk.sandbox.hamgr.io",
         "ebs.csi.aws.com",
         "pd.csi.storage.gke.io",
     }
 )
+_POWER_TIMEOUTS_S = {"fence_aws": 60, "fence_gce": 60, "fence_azure_arm": 150}
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +108,7 @@ class DeviceConfig:
         pcmk_* say what the topology says here, and are skipped. nodes: which it is for, by the cluster file; else those
         of list and map. Raises FencingConfigError.
         """
-        timeout_ms = parse_ms(params.get("pcmk_off_timeout", "30s"))
+        timeout_ms = parse_ms(params.get("pcmk_off_timeout", f"{30 + _find_power_timeout_s(agent, params)}s"))
         if timeout_ms <= 0:
             raise FencingConfigError(f"fence device {name}: pcmk_off_timeout must be a duration, such as 30s or 2min")
         port_map = _host_map(name, params.get("pcmk_host_map", ""))
@@ -121,6 +123,12 @@ class DeviceConfig:
             timeout_ms / 1000,
             tuple(nodes) or tuple(dict.fromkeys(node for node in (*listed, *port_map) if node)),
         )
+
+
+def _find_power_timeout_s(agent: str, params: Mapping[str, str]) -> int:
+    """Return how long the agent itself waits for a machine to stop, if that is set or known to be long."""
+    given = params.get("power_timeout", "")
+    return int(given) if given.isdecimal() else _POWER_TIMEOUTS_S.get(agent.rpartition("/")[2], 0)
 
 
 def _host_map(device: str, text: str) -> dict[str, str]:

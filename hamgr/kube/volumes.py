@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -62,13 +63,16 @@ class Volume:
     """One CSI disk: the PersistentVolume's name, the CSI driver and its handle for the disk.
 
     multi_attach: Kubernetes attaches it to each node that has a pod for it. That goes by the access modes of the
-    PersistentVolume, which may have more than its claim asks for (`IsMultiAttachAllowed`).
+    PersistentVolume, which may have more than its claim asks for (`IsMultiAttachAllowed`). Also true if the storage
+    would not refuse a second node (`explain_multi_attach`).
+    write_back: synced writes may be only in a cache on the node. The disk works, but a fence would lose them.
     """
 
     pv: str
     driver: str
     handle: str
     multi_attach: bool = field(default=False, compare=False)
+    write_back: bool = field(default=False, compare=False)
 
     @property
     def unique_name(self) -> str:
@@ -96,16 +100,30 @@ class Volume:
 
 
 def volume_of(pv: Mapping[str, Any]) -> Volume:
-    """The disk of a PersistentVolume. Raises UnusableVolume when it is not a CSI volume."""
-    csi = (pv.get("spec") or {}).get("csi")
+    """The disk of a PersistentVolume. Raises UnusableVolume when no CSI driver serves it."""
+    csi = csi_source(pv)
     if not csi:
         raise UnusableVolume(
             422,
             "UnusableVolume",
             f"PersistentVolume {name_of(pv)} is not a CSI volume, so nothing tells who holds its disk",
         )
-    multi_attach = not _SINGLE_WRITER.issuperset(access_modes(pv))
-    return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]), multi_attach)
+    write_back = _read_attributes(pv).get("data-cache-mode") == "writeback"  # GKE Data Cache
+    return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]), bool(explain_multi_attach(pv)), write_back)
+
+
+def explain_multi_attach(pv: Mapping[str, Any]) -> str:
+    """Return the setting that lets a second node attach the disk, or an empty string."""
+    if not _SINGLE_WRITER.issuperset(access_modes(pv)):
+        return ", ".join(access_modes(pv))
+    attributes = _read_attributes(pv)
+    if attributes.get("maxshares", "1") not in ("", "0", "1"):
+        return f"a shared disk (maxShares {attributes['maxshares']})"
+    return "attached by force (regional-hard-failover)" if attributes.get("force-attach") == "true" else ""
+
+
+def _read_attributes(pv: Mapping[str, Any]) -> dict[str, str]:
+    return {key.lower(): str(value).lower() for key, value in (csi_source(pv).get("volumeAttributes") or {}).items()}
 
 
 def access_modes(storage: Mapping[str, Any] | None) -> list[str]:

@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.kube.volumes import claims_among, volume_of, volumes_as_used
+from hamgr.kube.volumes import claims_among, claims_of, volume_of, volumes_as_used
 
 Names = Collection[tuple[str, str]]
 
@@ -42,7 +42,7 @@ def unfenceable(cache: Cache, config: FencingConfig, cluster: str, homes: Names,
     """One for each such node on which a pod serves.
 
     homes: namespaces and resources of hamgr's instances. held: namespaces and claims of the disks that resources hold,
-    all of which the fence of any node looks at.
+    which the fence of any node looks at once they are started.
     """
     serving: dict[str, list[Obj]] = defaultdict(list)
     for pod in cache.list(POD, labels={LABEL_CLUSTER: cluster}):
@@ -50,7 +50,7 @@ def unfenceable(cache: Cache, config: FencingConfig, cluster: str, homes: Names,
             serving[node_of(pod)].append(pod)
     anywhere = _Found(cache)
     for namespace, claim in held if serving else ():
-        anywhere.add_claim(namespace, claim, f"{namespace}/{claim}")
+        anywhere.add_claim(namespace, claim, f"{namespace}/{claim}", is_used_here=False)
     for node, pods in sorted(serving.items()):
         here = _Found(cache)
         here.add_pods(pods, config.drivers)
@@ -85,11 +85,13 @@ class _Found:
                 if disk is not None and disk.driver in drivers:
                     self.obstacles += self._of_attachment(disk, node_of(pod))
 
-    def add_claim(self, namespace: str, claim: str, user: str, *, read_only: bool = False) -> VolumeRef | None:
+    def add_claim(
+        self, namespace: str, claim: str, user: str, *, read_only: bool = False, is_used_here: bool = True
+    ) -> VolumeRef | None:
         pvc = self._cache.get(PVC, claim, namespace) or {}
         if (pv := self._cache.get(PV, str((pvc.get("spec") or {}).get("volumeName")))) is None:
             return None
-        self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only)
+        self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only, is_used_here=is_used_here)
         if not obstacles.is_to_detach(pv, read_only=read_only):
             return None
         volume = volume_of(pv)

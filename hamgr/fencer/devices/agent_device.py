@@ -36,13 +36,20 @@ class AgentDevice:
 
     acts = True
 
-    def __init__(self, config: DeviceConfig, read_more: ReadMore, programs: Programs) -> None:
+    def __init__(
+        self,
+        config: DeviceConfig,
+        read_more: ReadMore,
+        programs: Programs,
+        find_plug: Callable[[str], str] = lambda node: node,
+    ) -> None:
         """`read_more(params_from)` gives the parameters that are kept elsewhere; it is asked at each call. `programs`:
-        those that this node runs.
+        those that this node runs. `find_plug`: the agent's name for a node that the host map does not have.
         """
         self.config = config
         self.name = config.name
         self._read_more = read_more
+        self._find_plug = find_plug
         self._programs = programs
         self._metadata: Metadata | None = None
 
@@ -100,7 +107,7 @@ class AgentDevice:
             raise DeviceError(unclear)
         plug = plug_parameter(self.config, metadata)
         if told:
-            given[plug] = self.config.port_map.get(node, node)
+            given[plug] = self.config.port_map.get(node) or self._find_plug(node)
         return given
 
     def _described(self, node: str) -> Metadata | None:

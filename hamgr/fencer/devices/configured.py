@@ -11,6 +11,7 @@ from hamgr.fencer.devices.cloud import CLOUD, CloudDevice
 from hamgr.fencer.devices.device import Device, DeviceError
 from hamgr.fencer.devices.metadata import check_parameters, plug_parameter
 from hamgr.fencer.devices.programs import NotAllowed, Programs
+from hamgr.fencer.devices.provider_ids import ProviderPlugs
 from hamgr.fencer.topology import DeviceConfig, FencingConfig, FencingConfigError
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
@@ -25,7 +26,9 @@ def make_devices(config: FencingConfig, kube: Kube, namespace: str, programs: Pr
         return _secret(kube, namespace, name) if kind == "secret" else _file(source.removeprefix("file:"), programs)
 
     return {
-        name: CloudDevice(device, kube) if device.agent == CLOUD else AgentDevice(device, read_more, programs)
+        name: CloudDevice(device, kube)
+        if device.agent == CLOUD
+        else AgentDevice(device, read_more, programs, ProviderPlugs(kube, device.agent).find_plug)
         for name, device in config.devices.items()
     }
 

@@ -17,6 +17,8 @@ def unfit(planned: PlannedFence) -> Reason | None:
     if found.obstacles:
         return found.obstacles[0]
     for volume in found.volumes:
+        if (volume.namespace, volume.claim) in planned.target.planned and not (volume.users or volume.attachment_uid):
+            continue  # never started, and not on this node
         if volume.driver in found.passive_drivers:
             return reason("driver-does-not-attach", driver=volume.driver, pv=volume.pv)
         if volume.driver not in planned.config.drivers:
@@ -33,12 +35,21 @@ LEVEL = LevelSpec(
     "they still reach",
     unfit=unfit,
     reasons={
+        "write-back-cache": "volume {pv} has a write-back cache on its node, so a detach would lose acknowledged "
+        "writes: move the data to a class with data-cache-mode: writethrough",
         "driver-not-listed": "CSI driver {driver} of volume {pv} is not known to detach at the storage: if it does, "
         "add it to fencing.drivers; if not, use level node, watchdog or manual",
         "driver-does-not-attach": "CSI driver {driver} of volume {pv} has attachRequired: false, so there is no detach "
         "that could prove anything: use level node, watchdog or manual",
     },
     hopeless=frozenset(
-        {"driver-not-listed", "driver-does-not-attach", "volume-unprovable", "foreign-pod", "attachment-unguarded"}
+        {
+            "driver-not-listed",
+            "driver-does-not-attach",
+            "volume-unprovable",
+            "foreign-pod",
+            "attachment-unguarded",
+            "write-back-cache",
+        }
     ),
 )
