@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     LABEL_RESOURCE,
@@ -102,5 +103,5 @@ def claims_of_disk(claim: Claim, volume: Volume | None, pvs: Iterable[Obj]) -> l
 
 
 def _is_same_disk(pv: Obj, volume: Volume) -> bool:
-    csi = (pv.get("spec") or {}).get("csi") or {}
+    csi = csi_source(pv)
     return (csi.get("driver"), csi.get("volumeHandle")) == (volume.driver, volume.handle)

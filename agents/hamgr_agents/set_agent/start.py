@@ -9,6 +9,7 @@ from hamgr.cib.instances import RELUCTANT
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import FIT, PROMOTED, Peer
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, Obj, annotations_of, name_of, uid_of
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
@@ -236,7 +237,7 @@ def _has_lost_all_disks(ctx: ActionContext, record: SetRecord) -> bool:
     """Whether none of the disks on record has a PersistentVolume any more: claims and volumes were deleted."""
 
     def among(pvs: Iterable[Obj]) -> bool:
-        return any((pv.get("spec") or {}).get("csi") and volume_of(pv).unique_name in known for pv in pvs)
+        return any(csi_source(pv) and volume_of(pv).unique_name in known for pv in pvs)
 
     known, via = set(record.disks.values()), access(ctx)
     if not known or among(via.cache.list(PV)):

@@ -21,6 +21,7 @@ from hamgr.controller.disks.findings import Sharing
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.nodes import lacking_drivers
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
 from hamgr.scheduler.unpack.status import unpack
@@ -77,7 +78,7 @@ class Disks:
         if self._cache is None or not lacking:
             return
         known, agents, disks = self._workloads.known(), self._cluster.agents, self.of(cib, self._cache)
-        pvs = {claim: ((pv or {}).get("spec") or {}).get("csi") or {} for claim, (_, pv) in disks.items()}
+        pvs = {claim: csi_source(pv or {}) for claim, (_, pv) in disks.items()}
         needs = {one.id: {pvs[c].get("driver") for c in claims_used(one, known, agents)} for one in primitives(cib)}
         states = (history.node_state(cib, node) for node in lacking)
         there = {state.name: {entry.id for entry in state.resources if history.may_run(entry)} for state in states}

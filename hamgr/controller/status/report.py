@@ -14,7 +14,7 @@ import structlog
 from hamgr import __version__
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict, some_of
 from hamgr.cib import history
-from hamgr.cluster.fence_targets import claims
+from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, WAITS
@@ -465,9 +465,13 @@ class Reporter:
         cib, homes, config = self._cluster.cib(), self._cluster_state.homes, self._fences.config
         if not read_options(cib, int(self._now())).fencing:
             return ()
+
+        def started() -> list[tuple[str, str]]:
+            return sorted(set(claims(cib, file.agents)).difference(planned_claims(cib, file.agents)))
+
         return self._unfenceable_nodes.of(
             (cache.changes(POD, PVC, PV, VOLUME_ATTACHMENT), cib, homes, config),
-            lambda: tuple(unfenceable(cache, config, file.cluster, homes, claims(cib, file.agents))),
+            lambda: tuple(unfenceable(cache, config, file.cluster, homes, started())),
         )
 
     def _nodes_that_do_not_fence_themselves(self) -> Iterator[Finding]:
