@@ -33,6 +33,7 @@ from hamgr.kube.volumes import (
     attachment_of,
     before_scaling,
     claims_of,
+    explain_multi_attach,
     is_for_one_writer,
     volume_of,
 )
@@ -209,6 +210,11 @@ def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) ->
                 f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
                 "standby is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
             )
+            if (setting := explain_multi_attach(pv)) != ", ".join(access_modes(pv)):
+                text = (
+                    f"PersistentVolume {volume.pv} of claim {'/'.join(claim)} is {setting}: the storage would not "
+                    "refuse a second node, so no pod is parked. Use a plain disk, or put fencing level node first"
+                )
             yield Finding("disk-multi-attach", text)
 
 

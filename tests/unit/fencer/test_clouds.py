@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from hamgr.controller.disks.findings import multi_attach_disks
 from hamgr.fencer.devices.configured import make_devices
 from hamgr.fencer.devices.programs import Programs
 from hamgr.fencer.level import PlannedFence
@@ -85,6 +86,8 @@ def test_a_disk_that_never_started_bars_no_other_fence(source):
 def test_storage_that_takes_a_second_node_is_recognised():
     sources = csi(AZURE, {"maxShares": "2"}), csi(GCE, {"force-attach": "true"}), csi(AZURE, {"maxShares": "1"})
     assert [volume_of(pv(source)).multi_attach for source in sources] == [True, True, False]
+    (finding,) = multi_attach_disks({("ns", "c"): ({"spec": {"accessModes": ["ReadWriteOnce"]}}, pv(sources[0]))})
+    assert "maxShares 2" in finding.text
 
 
 @pytest.mark.parametrize(
