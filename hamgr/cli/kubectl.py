@@ -43,7 +43,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(_HELP)
     has_etcd = os.environ.get(ENV_CONFIG) or os.environ.get(ENV_ENDPOINTS) or DEFAULT_CONFIG.exists()
     if has_etcd and not given:
-        return run(rest)
+        return _run(rest, None)
     config = KubeConfig(Path(given["kubeconfig"]) if "kubeconfig" in given else None, given.get("context", ""))
     namespace, cluster = given.get("namespace", NAMESPACE), given.get("cluster") or os.environ.get(ENV_CLUSTER, "")
 
@@ -61,7 +61,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         return Store(tunnel.store_config) if tunnel else read_published(config, namespace, cluster)
 
     with ExitStack() as stack:
-        return run(rest, Target(open=open_store, kubernetes=config))
+        return _run(rest, Target(open=open_store, kubernetes=config))
+
+
+def _run(arguments: list[str], about: Target | None) -> int:
+    if arguments[:1] != ["simulate"]:
+        return run(arguments, about)
+    from hamgr.cli import simulate
+
+    return simulate.main(arguments[1:], about)
 
 
 def parted(arguments: list[str]) -> tuple[dict[str, str], list[str]]:

@@ -32,6 +32,7 @@ from hamgr.scheduler import Transition, schedule, simulator
 from hamgr.scheduler.engine import effective_time, run
 
 if TYPE_CHECKING:
+    from hamgr.cli.connection import Target
     from hamgr.clusterfile.load import ClusterFile
     from hamgr.planner.fence_forecast import Wait
 
@@ -193,10 +194,10 @@ def _inject(options: Options, cib: Cib) -> Cib:
     return simulator.inject(cib, options.node_up, options.node_down, options.node_fail)
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], about: Target | None = None) -> int:
     """Run the command; its exit code."""
     try:
-        with simulate.make_context("hamgr simulate", list(argv)) as ctx:
+        with simulate.make_context("hamgr simulate", list(argv), obj=about) as ctx:
             return int(simulate.invoke(ctx))
     except click.exceptions.Exit as done:
         return done.exit_code

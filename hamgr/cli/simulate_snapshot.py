@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import click
+
 from hamgr.api.exits import Exit
 from hamgr.cli.cluster_file import read_cluster_file
-from hamgr.cli.connection import open_store, resolve
+from hamgr.cli.connection import Target, open_store, resolve
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
 from hamgr.clusterfile.load import ClusterFile
@@ -20,7 +22,8 @@ def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFi
 
     `config` is hamgrd's settings file, if not in the usual place. `with_file` replaces the cluster file in force.
     """
-    store = open_store(resolve(Path(config) if config else None))
+    ctx = click.get_current_context(silent=True)
+    store = open_store((ctx.find_object(Target) if ctx else None) or resolve(Path(config) if config else None))
     try:
         live = read_live(store)
     finally:

@@ -6,6 +6,7 @@ import socket
 import ssl
 import struct
 import subprocess
+import sys
 import threading
 import time
 import urllib.request
@@ -21,6 +22,9 @@ from fixtures.etcd import EtcdServer, ServerTls, require_etcd
 from fixtures.ports import free_port
 from fixtures.waiting import wait_until
 
+from hamgr.cli.exits import CommandError
+from hamgr.cli.tunnel import Tunnel
+from hamgr.kube.connection import KubeConfig
 from hamgr.store import Leadership, Store, StoreAuthError, StoreConfig, StoreConfigError, StoreError, StoreUnavailable
 from hamgr.store.diagnose import probe
 from hamgr.store.glance import glance
@@ -373,3 +377,25 @@ def test_a_watch_that_has_ended_leaves_no_connection_behind(tls_server: EtcdServ
     watch.stop()
     wait_until(lambda: not sockets() - before, 10)
     store.close()
+
+
+def test_the_plugins_tunnel_skips_a_dead_pod_and_survives_a_lost_connection(
+    tls_server, certificates, tmp_path, monkeypatch
+):
+    file, kubectl = tmp_path / "hamgrd.yaml", tmp_path / "kubectl"
+    etcd = {"endpoints": [tls_server.endpoint], "ca": str(certificates.ca)}
+    file.write_text(json.dumps({"cluster": "t", "etcd": etcd}))
+    relay = f"{sys.executable} -m hamgr.cli.main --config {file} relay"
+    kubectl.write_text(f'#!/bin/sh\ncase "$*" in *dead*) echo no route >&2; exit 1;; esac\nexec {relay}\n')
+    kubectl.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    with pytest.raises(CommandError, match="no route"):
+        Tunnel(KubeConfig(), "system", ["dead"], "")
+    with (
+        closing(Tunnel(KubeConfig(), "system", ["dead", "alive"], "")) as tunnel,
+        closing(Store(tunnel.store_config)) as store,
+    ):
+        store.transact(puts={"large": "x" * 500_000})
+        tls_server.kill()
+        tls_server.start()
+        assert (store.config.cluster, store.get("large").value) == ("t", "x" * 500_000)
