@@ -1,6 +1,6 @@
 # Optional: keeps everybody but hamgr off the claims of its databases (Kubernetes 1.30 or newer). hamgr starts nothing
 # beside another user of a disk, but nothing in Kubernetes keeps a later pod of the same node from sharing it. This does.
-# docs/fencing.md, "Other users of a disk". The claims are the keys of a ConfigMap in each namespace that has some.
+# docs/pods.md, "Other users of a disk". The claims are the keys of a ConfigMap in each namespace that has some.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

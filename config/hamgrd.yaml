@@ -55,7 +55,7 @@ kubernetes:
 #   listen: 127.0.0.1:9435       # where `hamgr web`, or hamgr-web.service, shows the cluster as a page
 #   token-file: web-token        # what opens it; default: a new token at each start, which is printed
 
-# self-fencing: off              # kill, watchdog: stop this node's instances when it is cut off (docs/fencing.md)
+# self-fencing: off              # kill, watchdog: stop this node's instances when it is cut off (docs/self-fencing.md)
 # self-fence:
 #   kill-time: 1s                # how long killing and making sure may take
 #   kill-suffices: false         # mode kill: level watchdog may go by it; only where nothing is written after a kill
@@ -68,7 +68,7 @@ kubernetes:
 # boot-id-file: /proc/sys/kernel/random/boot_id
 # mountinfo-file: /proc/self/mountinfo
 
-# fence-agents:                  # what this node runs as root to switch others off (docs/fencing.md)
+# fence-agents:                  # what this node runs as root to switch others off (docs/fence-devices.md)
 #   directories: [/usr/sbin]     # programs fence_NAME in them
 #   programs: []                 # others, by absolute name
 #   parameter-files: /etc/hamgr  # params-from: file:/PATH is read below it alone

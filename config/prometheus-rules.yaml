@@ -1,5 +1,5 @@
 # Alerts for Prometheus: `rule_files` of its configuration, or monitoring.enabled of the Helm chart. One `job` is one cluster.
-# What concerns the cluster is told by its leader alone, so each of these says it once. docs/operations.md has what to do.
+# What concerns the cluster is told by its leader alone, so each of these says it once. docs/troubleshooting.md has what to do.
 groups:
   - name: hamgr
     rules:

@@ -1,5 +1,5 @@
 # What hamgrd may do, and nothing else. Apply it, then make a kubeconfig for the ServiceAccount `hamgrd`
-# (docs/operations.md). The Role and its binding are per namespace: repeat them for each namespace with resources.
+# (docs/install.md). The Role and its binding are per namespace: repeat them for each namespace with resources.
 apiVersion: v1
 kind: Namespace
 metadata:

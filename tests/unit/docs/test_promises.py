@@ -1,4 +1,4 @@
-"""The table of promises in docs/fencing.md names tests that exist, and no promise stands there without one."""
+"""The table of promises in docs/guarantees.md names tests that exist, and no promise stands there without one."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[3]
-TITLE = "## What is promised, what backs it, and what it does not cover\n"
+TITLE = "## Guarantees\n"
 TEST = re.compile(r"`(tests/[\w/]+\.py)(?:::(\w+))?`")
 
 
 def rows() -> list[list[str]]:
     """The cells of each row: promise, what backs it, what it does not cover."""
-    section = (ROOT / "docs/fencing.md").read_text().partition(TITLE)[2].partition("\n## ")[0]
+    section = (ROOT / "docs/guarantees.md").read_text().partition(TITLE)[2].partition("\n## ")[0]
     table = [line for line in section.splitlines() if line.startswith("|")]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in table[2:]]
 
