@@ -96,13 +96,13 @@ def towards_claim(wanted: Wanted, snapshot: Obj | None, donors: list[Donor], now
     if is_terminating(snapshot):
         return f"an earlier {wanted.told} is still being deleted"
     if stale := _why_stale(wanted, snapshot, now):
-        return Discard(f"{wanted.told} is made anew: {stale}", snapshot)
+        return Discard(f"{wanted.told} is recreated: {stale}", snapshot)
     if not_ready := why_not_ready(snapshot):
         return f"{wanted.told} of claim {source_of(snapshot)[0]} is not ready: {not_ready}"
     # Only now: in the hours that it may take, the instance of its source is restarted now and then.
     source = next((d.claim for d in donors if (name_of(d.claim), uid_of(d.claim)) == source_of(snapshot)), None)
     if source is None:
-        return Discard(f"{wanted.told} is made anew: no instance runs on the claim that it was made of", snapshot)
+        return Discard(f"{wanted.told} is recreated: no instance runs on the claim that it was made of", snapshot)
     claim = new_claim(wanted.claim, {LABEL_CLUSTER: wanted.cluster}, snapshot, source)
     return Create(f"it is being made of {wanted.told}", claim)
 

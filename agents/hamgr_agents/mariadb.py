@@ -91,7 +91,7 @@ SQL_PARAMETERS = (
 )
 _READY_BY = Parameter(
     "ready_by",
-    "Whose word ends a start. sql: the server's first answer, without waiting for the next readiness probe of any "
+    "What completes a start. sql: the server's first answer, without waiting for the next readiness probe of any "
     "container. That brings clients sooner only through a Service without selector.",
     type="select",
     default="probe",

@@ -47,7 +47,7 @@ def _why_it_would_come(ctx: ActionContext, namespace: str, claim: str) -> str:
     if (held := _held_elsewhere(ctx, attachments(access(ctx).kube, volume))) is None:
         return f"claim {claim} is not attached to another node, so it would get the disk at once"
     if not is_known_to_controller(access(ctx).kube, held, volume.pv, namespace):
-        return f"kube-controller-manager has not told yet that it knows {volume.pv} to be on {held.node}"
+        return f"kube-controller-manager has not yet reported {volume.pv} to be on {held.node}"
     return ""
 
 

@@ -290,7 +290,7 @@ class ServiceAgent(Agent):
         if not is_ready(pod) and waits_for_readiness(service):
             if judge_pod(pod).state is PodState.READY:  # to its own monitor all is well
                 why = f"pod {name} answers, but its readiness probe does not say so, and clients wait for that"
-                return self._behind(ctx, why, "mend the probe, or give the Service `publishNotReadyAddresses: true`")
+                return self._behind(ctx, why, "fix the probe, or give the Service `publishNotReadyAddresses: true`")
             return ActionResult(Ocf.OK, f"pod {name} is not ready, so clients wait")  # its own monitor judges that
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
             self._lead(ctx, pod)

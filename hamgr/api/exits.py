@@ -33,7 +33,7 @@ WHEN: Mapping[int, str] = {
     Exit.NO_INPUT: "a file that was named cannot be read",
     Exit.NO_HOST: "there is no such node",
     Exit.UNAVAILABLE: "etcd or the API server cannot be reached; a fence, a confirmation, a drill or an action by hand "
-    "that is refused for now (a stale view, a node that shows life, a cluster that is not whole)",
+    "that is refused for now (a stale view, a node that shows life, a cluster with warnings)",
     Exit.NO_PERMISSION: "etcd or the API server turned us away: user, password, rights; the cluster file is kept "
     "in a ConfigMap",
     Exit.CONFIG: "wrong settings, cluster file, certificates or kubeconfig; another live hamgrd holds this node's "

@@ -494,7 +494,9 @@ class Reseed(Request[Done]):
     instance: str
 
     verbs = (
-        Verb("reseed", "Replace a replica's data by a copy of the others'.", "{instance} is seeded anew: hamgr status"),
+        Verb(
+            "reseed", "Replace a replica's data by a copy of the others'.", "{instance} is being reseeded: hamgr status"
+        ),
     )
 
 
@@ -520,7 +522,10 @@ class Standby(Request[Done]):
             {"on": True},
         ),
         Verb(
-            "unstandby", "Let resources onto a node again.", "{node} takes part again", {"on": False, "anyway": False}
+            "unstandby",
+            "Let resources onto a node again.",
+            "{node} can run resources again",
+            {"on": False, "anyway": False},
         ),
     )
 
@@ -547,14 +552,14 @@ class Manage(Request[Overridden]):
     verbs = (
         Verb(
             "manage",
-            "Let the cluster look after a resource again.",
+            "Resume managing a resource.",
             "{resource} is managed as the cluster file says",
             {"on": True},
         ),
         Verb(
             "unmanage",
             "Leave a resource as it is, running or not.",
-            "{resource} is left alone; undo: hamgr manage {resource}",
+            "{resource} is unmanaged; undo: hamgr manage {resource}",
             {"on": False},
         ),
     )

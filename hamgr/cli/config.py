@@ -30,7 +30,7 @@ _KINDS = {"param": "params", "meta": "meta", "op": "operations"}
 
 @click.group()
 def config() -> None:
-    """Show and change the cluster file in force; every change says first what it would do."""
+    """Show and change the current cluster file; every change says first what it would do."""
 
 
 @config.command()
@@ -38,7 +38,7 @@ def config() -> None:
 @output_option()
 @click.pass_context
 def show(ctx: click.Context, /, number: int | None, output: str) -> int:
-    """Print the cluster file in force, or a REVISION of `hamgr config history`."""
+    """Print the current cluster file, or a REVISION of `hamgr config history`."""
     store = open_store(target(ctx))
     try:
         found = _in_force(store) if number is None else revision(store, number)
@@ -126,7 +126,7 @@ def diff(ctx: click.Context, /, other: Path | None, file: Path | None, output: s
 @order_options
 @click.pass_context
 def apply(ctx: click.Context, /, file: Path, **how: Any) -> int:
-    """Make FILE the cluster file in force; refused when it is an edited copy of an older revision."""
+    """Make FILE the current cluster file; refused when it is an edited copy of an older revision."""
     store = open_store(target(ctx))
     try:
         return put_in_force(store, Change.of(read_text(file), name_of(file)), **how)
@@ -139,7 +139,7 @@ def apply(ctx: click.Context, /, file: Path, **how: Any) -> int:
 @order_options
 @click.pass_context
 def edit(ctx: click.Context, /, **how: Any) -> int:
-    """Open the cluster file in force in $EDITOR, and apply what comes back."""
+    """Open the current cluster file in $EDITOR, and apply what comes back."""
     store = open_store(target(ctx))
     try:
         require_ours(store)
@@ -188,7 +188,7 @@ def rollback(ctx: click.Context, /, number: int, **how: Any) -> int:
 @order_options
 @click.pass_context
 def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: Any) -> int:
-    """Change single values of a resource in the cluster file in force.
+    """Change single values of a resource in the current cluster file.
 
     KEY is param.NAME, meta.NAME or op.TASK.PROPERTY, as in op.monitor.interval=5s; an empty value removes it. Comments
     and layout of the file stay.

@@ -44,7 +44,7 @@ class Advice:
         nothing = "nothing" if self.staying else "nothing: what is there serves elsewhere as well, or nothing is there"
         lines = [f"To empty {self.node} means now:", self.happens or f"  {nothing}"]
         if self.staying:
-            lines.append(f"{', '.join(self.staying)} would stay there, left alone: `hamgr why {self.staying[0]}`")
+            lines.append(f"{', '.join(self.staying)} would stay there, unmanaged: `hamgr why {self.staying[0]}`")
         for name, why in self.stranded.items():
             lines.append(f"{name} has no other place: " + "; ".join(f"{node}: {text}" for node, text in why.items()))
         return "\n".join((*lines, *self.foreign, *self.obstacles))

@@ -95,7 +95,7 @@ def drill(ctx: click.Context, fault: str, what: str, level: str, window: float, 
         client.wait_for_service()
         struck = ask_through(store, Drill(fault, what, level))
         if output == TEXT:
-            click.echo(f"{struck.hit}: hit; waiting until the cluster is whole again")
+            click.echo(f"{struck.hit}: fault injected; waiting for the cluster to recover")
         whole_s = _until_whole(store, struck.at, until, client, token if fault == "leader" else 0)
         away = outages(client.samples, struck.at)
         _put_on_record(store, in_short(struck.hit, away, whole_s), whole_s is not None)
@@ -114,7 +114,7 @@ def _document(away: tuple[Away, ...]) -> dict[str, Any]:
 
 def _check(ctx: click.Context, fault: str, what: str, level: str, window: float) -> None:
     if (fault == "leader") is bool(what):
-        wanted = "nothing else: whoever leads is hit" if what else f"a {'node' if fault == 'node' else 'resource'}"
+        wanted = "no target: the current leader is killed" if what else f"a {'node' if fault == 'node' else 'resource'}"
         raise click.UsageError(f"the fault '{fault}' wants {wanted}", ctx)
     if level and fault != "node":
         raise click.UsageError("--level is about the fault 'node'", ctx)
@@ -127,7 +127,7 @@ def _require_whole(store: Store) -> int:
     doc = fetch(store)[0]
     line, code = render_oneline(doc)
     if code:
-        raise CommandError(f"no drill on a cluster that is not whole: {line}", Exit.UNAVAILABLE)
+        raise CommandError(f"cannot start a drill while the cluster has warnings: {line}", Exit.UNAVAILABLE)
     return doc.token
 
 

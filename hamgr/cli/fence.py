@@ -148,10 +148,10 @@ def order(
 @order_options
 @click.pass_context
 def unfence(ctx: click.Context, node: str, output: str, wait_s: float | None) -> int:
-    """Let a fenced node take part again, once it has restarted."""
+    """Let a fenced node rejoin, once it has restarted."""
 
     def said(answer: Removed) -> str:
-        return "\n".join([*(f"removed {entry}" for entry in answer.removed), f"{node} may take part again"])
+        return "\n".join([*(f"removed {entry}" for entry in answer.removed), f"{node} may rejoin"])
 
     return carry_out(ctx, Unfence(node), said, output, wait_s)
 
@@ -232,7 +232,7 @@ def _plan(plan: FencePlan, output: str) -> int:
 def _refuse_contradictions(ctx: click.Context, *, dry_run: bool, confirmed: bool, level: str, reason: str) -> None:
     """Raises UsageError for options of which one would be left out silently."""
     if dry_run and confirmed:
-        raise click.UsageError("--dry-run does nothing, --confirm puts your word on record: choose one", ctx)
+        raise click.UsageError("--dry-run does nothing, --confirm records your confirmation: choose one", ctx)
     if confirmed and level:
         raise click.UsageError("--confirm is level manual: leave --level out", ctx)
     if reason and not confirmed:

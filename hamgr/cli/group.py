@@ -157,7 +157,7 @@ def _store_complaint(error: Exception) -> int:
     if os.environ.get("HAMGR_TRACEBACK"):
         raise error
     kind = type(error).__name__
-    return complain(f"this should not have happened ({kind}: {error}); HAMGR_TRACEBACK=1 shows where", Exit.ERROR)
+    return complain(f"internal error ({kind}: {error}); HAMGR_TRACEBACK=1 shows where", Exit.ERROR)
 
 
 def _sentence(error: click.ClickException) -> str:

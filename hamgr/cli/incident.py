@@ -79,7 +79,7 @@ def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:
     unasked = [one for one in found if not one.ordered]
     if unasked:
         return unasked[-1]
-    more = "; `hamgr incident --since 7d` lists what was ordered" if found else ""
+    more = "; `hamgr incident --since 7d` lists requested changes" if found else ""
     raise CommandError(
         f"nothing has happened that nobody had asked for, as far as the record goes{more}", Exit.NO_OBJECT
     )

@@ -48,7 +48,7 @@ def _ask(store: Store, request: Request[A], timeout_s: float, on_told: Callable[
     ticket = requests.submit(request.kind, to_value(request), ttl_s=round(timeout_s) + 10)
     try:
         if store.get("leader") is None:
-            click.echo(f"nobody leads at the moment: waiting up to {timeout_s:g} s for a leader", err=True)
+            click.echo(f"there is no leader: waiting up to {timeout_s:g} s for a leader", err=True)
         if on_told is None:
             answer = requests.wait(ticket, timeout_s)
         else:

@@ -25,7 +25,7 @@ _LASTING = click.option("--lasting", is_flag=True, help="It stays when the node 
 @order_options
 @click.pass_context
 def maintenance(ctx: click.Context, /, state: str, node: str, output: str, wait_s: float | None) -> int:
-    """Leave a NODE, or all of the cluster, alone: nothing is started, stopped, monitored or fenced."""
+    """Put a NODE, or the whole cluster, into maintenance: nothing is started, stopped, monitored or fenced."""
     said = f"maintenance of {node or 'the cluster'} is {state}"
     return carry_out(ctx, Maintenance(on=state == "on", node=node), lambda _: said, output, wait_s)
 

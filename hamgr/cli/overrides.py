@@ -44,7 +44,7 @@ class Ordered:
 @output_option()
 @click.pass_context
 def overrides(ctx: click.Context, remove_orphaned: bool, remove: tuple[str, ...], output: str) -> int:
-    """List what operators have ordered beside the cluster file, with what undoes it."""
+    """List the overrides of the cluster file, and the commands that undo them."""
     store = open_store(target(ctx))
     try:
         live = read_live(store)
@@ -60,7 +60,7 @@ def overrides(ctx: click.Context, remove_orphaned: bool, remove: tuple[str, ...]
         click.echo(as_document([asdict(one) for one in found], output))
         return Exit.OK
     rows = [(one.what, one.by or "-", day_and_time(one.at or "unknown")[:19], _end(one), one.undo) for one in found]
-    click.echo(table(rows, ("ORDERED", "BY", "AT", "UNTIL", "UNDO")) or "nothing is ordered beside the cluster file")
+    click.echo(table(rows, ("ORDERED", "BY", "AT", "UNTIL", "UNDO")) or "there are no overrides")
     if any(one.orphaned for one in found):
         click.echo("ORPHANED ones have no effect: hamgr overrides --remove-orphaned", err=True)
     return Exit.OK

@@ -99,7 +99,7 @@ class Report:
 @output_option()
 @click.pass_context
 def report(ctx: click.Context, since: float | None, file: Path | None, output: str) -> int:
-    """Write all that is on record into one archive, without secrets.
+    """Collect logs and records in one archive, without secrets.
 
     It is for a bug report or an auditor: status, incidents, events, fences, the cluster file with its history, what
     operators have requested, snapshots for `hamgr simulate`, versions, and the logs of all daemons that answer.
@@ -135,7 +135,7 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
         ("the status", _status),
         ("events, incidents and fences", _events),
         ("the cluster file", lambda _store, _since, report: _configuration(kept, report)),
-        ("what operators have ordered", _overrides),
+        ("what operators have requested", _overrides),
         ("the records in etcd", _records),
         ("the planner's snapshots", _snapshots),
         ("versions", _versions),

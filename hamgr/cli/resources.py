@@ -35,7 +35,7 @@ def cleanup(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
 @order_options
 @click.pass_context
 def refresh(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
-    """Forget all that is on record of a resource (default: all), and find out anew where it runs."""
+    """Clear the history of a resource (default: all), and probe it on every node."""
     return _clean(ctx, Cleanup(resource, node, everything=True), "nothing is on record there", **how)
 
 

@@ -119,7 +119,7 @@ def _unled(doc: StatusDoc, store: Store) -> StatusDoc:
         )
     else:
         why = "and no hamgrd runs: `systemctl start hamgrd` on the nodes"
-    text = f"nobody leads, so nothing is decided, moved or fenced, {why}"
+    text = f"there is no leader, so nothing is decided, moved or fenced, {why}"
     return doc.with_findings((Finding("no-leader", text, CRITICAL), *doc.found))
 
 

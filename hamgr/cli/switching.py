@@ -55,7 +55,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     away_s = _outage_s(store, answer, began)
     while behind := not_in_step(before, last_status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
-            told = f"{answer.instance} on {answer.node} takes writes, but the set is not whole again: {behind}"
+            told = f"{answer.instance} on {answer.node} takes writes, but the set has not fully recovered: {behind}"
             raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
         time.sleep(_LOOK_S)
     if trouble := new_trouble(before, last_status(store), answer):

@@ -21,7 +21,7 @@ from hamgr.clusterfile.options import duration_ms
 @click.command()
 @click.argument("resource", shell_complete=RESOURCE)
 @click.argument("node", required=False, default="", shell_complete=NODE)
-@click.option("--timeout", default="30s", show_default=True, help="For the whole; then everything stays as it was.")
+@click.option("--timeout", default="30s", show_default=True, help="Time limit; after it, the switchover is undone.")
 @click.option("--accept-loss", is_flag=True, help="Also promote an instance that lacks acknowledged data.")
 @click.option("--yes", is_flag=True, help="Do not ask, with --accept-loss.")
 @output_option()
@@ -35,7 +35,7 @@ def switchover(
     except ValueError as error:
         raise CommandError(f"--timeout: {error}", Exit.USAGE) from None
     if accept_loss:
-        confirm("What was acknowledged and is not on that instance will be gone for good. Go on?", yes)
+        confirm("What was acknowledged and is not on that instance will be lost permanently. Go on?", yes)
     store = open_store(target(ctx))
     try:
         order = Switchover(resource, node, timeout_s, accept_loss)

@@ -70,6 +70,6 @@ def revoke(ctx: click.Context, /, ticket: str, output: str, wait_s: float | None
 @order_options
 @click.pass_context
 def standby(ctx: click.Context, /, ticket: str, state: str, output: str, wait_s: float | None) -> int:
-    """Stop what needs the ticket in good order, though it stays granted: before it goes to another cluster."""
+    """Stop what needs the ticket gracefully, though it stays granted: before it goes to another cluster."""
     said = f"{ticket} is {'in standby' if state == 'on' else 'in use'}; it stays granted"
     return carry_out(ctx, SetTicket(ticket, granted=True, standby=state == "on"), lambda _: said, output, wait_s)

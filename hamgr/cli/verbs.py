@@ -31,7 +31,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "debug": ("hamgr.cli.debug", "debug", "Carry out one action of a resource's agent, and show its steps."),
     "trace": ("hamgr.cli.debug", "trace", "Show what the actions of a resource do, as it happens."),
     "fence": ("hamgr.cli.fence", "fence", "Make sure that a node or a pod cannot write any more."),
-    "unfence": ("hamgr.cli.fence", "unfence", "Let a fenced node take part again."),
+    "unfence": ("hamgr.cli.fence", "unfence", "Let a fenced node rejoin."),
     "move": ("hamgr.cli.place", "move", "Move a resource to a node."),
     "switchover": ("hamgr.cli.switchover", "switchover", "Promote another instance of a replicated set."),
     "ban": ("hamgr.cli.place", "ban", "Keep a resource off a node."),

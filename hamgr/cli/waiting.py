@@ -47,7 +47,7 @@ def wait_option(function: F) -> F:
 @output_option()
 @click.pass_context
 def wait(ctx: click.Context, timeout: float, output: str) -> int:
-    """Return when the cluster is at rest: what was ordered before is carried out, and nothing is being fenced."""
+    """Wait until earlier requests have been carried out and no fence is running."""
     store = open_store(target(ctx))
     try:
         until_rest(store, timeout)
@@ -82,7 +82,7 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
             told = waits
             click.echo(told, err=True)
         if time.monotonic() >= deadline:
-            text = f"not at rest after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
+            text = f"still busy after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
             raise CommandError(text, Exit.TIMEOUT)
         time.sleep(_LOOKS_EVERY_S)
 

@@ -189,7 +189,7 @@ class Leader:
         kept = before.of_configured(configuration)
         if gone := before.beyond(kept):
             self._cluster_state.set_overrides(kept)
-            text = f"what was ordered about resources that have left the cluster file is forgotten: {', '.join(gone)}"
+            text = f"dropped the overrides of removed resources: {', '.join(gone)}"
             self._recorder.emit("overrides_forgotten", text)
 
     def operation_ended(self, result: OpResult) -> None:
@@ -387,7 +387,7 @@ class Leader:
             kept = fulfilled(kept, self._cluster.cib, int(self._now()), self._moving, self.observe)
         if kept is not self._cluster_state.overrides:
             self._cluster_state.set_overrides(kept)
-            self._transitions.reschedule("what was ordered for a while is over")
+            self._transitions.reschedule("what was requested with a lifetime has expired")
 
     def _moving(self) -> set[str]:
         return {base_of(action.resource) for action in self._transitions.unfinished}

@@ -154,7 +154,7 @@ class Controller:
     def _lead(self, session: LeaderSession, events: list[Event]) -> None:
         self._leadership.keep()
         if self._deps.store.resets != session.resets:
-            raise Deposed("etcd was restored from a backup: everything is read anew")
+            raise Deposed("etcd was restored from a backup: everything is read again")
         if self._blind() and self._others_see():
             why = "it has not seen the Kubernetes API server for too long; one that sees it leads next"
             session.say_why_it_ends(why)
@@ -176,7 +176,7 @@ class Controller:
             self._busy_at = self._deps.clock()
             others = self._others()
             if self._are_freer(others) and not self._misses_one_of(others) and self._api_answers():
-                session.say_why_it_ends("less depends on another node, which had better lead")
+                session.say_why_it_ends("handing over to a node that runs fewer resources")
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
                 self._step_down(hand_over=True)

@@ -199,7 +199,7 @@ class LeaderSession:
     def _troubles_elsewhere(self) -> Iterator[Finding]:
         """What others find who work beside the leader."""
         if why := self._background.source_trouble():
-            yield Finding("config-map", f"{why}. What is in force stays")
+            yield Finding("config-map", f"{why}. The previous cluster file stays in effect")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
         yield from self._checkup.findings
@@ -377,7 +377,7 @@ class LeaderSession:
         applied = snapshot.value(CONFIG)
         if not isinstance(applied, Mapping):
             if CONFIG in snapshot.entries:
-                self._reporter.trouble = "its key in etcd holds no document: `hamgr apply -f FILE` writes it anew"
+                self._reporter.trouble = "its key in etcd holds no document: `hamgr apply -f FILE` rewrites it"
             return
         try:
             text, agents = str(applied.get("text", "")), self._deps.registry.specs()

@@ -31,9 +31,9 @@ class Crash:
         """Kill the processes of the containers of the pod with this UID; how many, and what has failed."""
         order = self._store.get(DRILL)
         if order is None or order.value != {"node": self._node, "pod": uid}:
-            return {"ended": 0, "trouble": "no leader has ordered that"}
+            return {"ended": 0, "trouble": "no leader has requested that"}
         found = {pid for pid in processes_of({str(uid)}, self._find) if _name(pid) != _HOLDS_THE_POD}
-        log.warning("drill", text=f"killing the processes of pod {uid}, as ordered", processes=sorted(found))
+        log.warning("drill", text=f"killing the processes of pod {uid}, as requested", processes=sorted(found))
         troubles = kill(found)
         return {"ended": len(found) - len(troubles), "trouble": "; ".join(troubles[:1])}
 

@@ -118,7 +118,7 @@ def explain(error: Exception, config: Path) -> tuple[str, int]:
         return f"the settings file {config} cannot be read: {error.strerror}", Exit.NO_INPUT
     if isinstance(error, OSError):
         return f"{error.filename or 'the system'}: {error.strerror or error}", Exit.ERROR
-    return f"this should not have happened ({type(error).__name__}: {error})", Exit.ERROR
+    return f"internal error ({type(error).__name__}: {error})", Exit.ERROR
 
 
 def _run(path: Path, settings: Settings) -> int:

@@ -60,7 +60,7 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
     """The status document's figures. Pure."""
     yield _gauge("hamgr_quorum", "Whether the cluster has quorum.", float(document.quorum))
     yield _gauge("hamgr_maintenance", "Whether maintenance-mode is on.", float(document.maintenance))
-    revision = "The revision of the cluster file in force, as `hamgr config history` has it."
+    revision = "The revision of the current cluster file, as `hamgr config history` has it."
     yield _gauge("hamgr_config_revision", revision, float(document.revision))
     text = "How the cluster is, as `hamgr status -s` exits: 0 OK, 1 WARN, 2 CRIT."
     yield _gauge("hamgr_verdict", text, float(verdict(document.found)))

@@ -238,7 +238,7 @@ class Settings(DaemonSection):
     metrics: MetricsSection = Field(default_factory=MetricsSection)
     web: WebSection = Field(default_factory=WebSection)
     self_fencing: Annotated[Literal["off", "kill", "watchdog"], BeforeValidator(_mode)] = "off"
-    """Whether, and by what, this node stops its own instances when it is cut off (docs/fencing.md)."""
+    """Whether, and by what, this node stops its own instances when it is cut off (docs/self-fencing.md)."""
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
     alerts: AlertsSection = Field(default_factory=AlertsSection)

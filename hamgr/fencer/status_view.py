@@ -12,8 +12,8 @@ from hamgr.fencer.records import STEPPED_OVER, FenceRecord, Outcome, Phase, Step
 
 PHASES: Mapping[str, str] = {
     Phase.INTENT: "finding out what is to be fenced",
-    Phase.CUT: "what is to be fenced is on record; cutting clients off",
-    Phase.STOP: "stopping the pod in good order: its kubelet has to report the end",
+    Phase.CUT: "recorded the pods and volumes; cutting clients off",
+    Phase.STOP: "stopping the pod gracefully: its kubelet has to report the end",
     Phase.DELETE: "deleting the pod objects",
     Phase.TAINT: "tainting the node out-of-service, so that Kubernetes lets go of its volumes",
     Phase.DETACH: "detaching the disks: waiting until their VolumeAttachments are gone",

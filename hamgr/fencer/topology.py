@@ -23,7 +23,7 @@ class FencingConfigError(ValueError):
 # Drivers whose ControllerUnpublish detaches at the hypervisor or storage, without the node's help, and for a machine
 # that they do not know either ask the disk (Azure, CBS) or go by the service that runs the machines and refuses to
 # attach a disk twice (EC2, Compute Engine). Not so vSphere and OpenStack, where an unknown machine may run on.
-# What was read in which driver stands in docs/fencing.md ("Which one").
+# What was read in which driver stands in docs/fencing.md ("Trusted drivers").
 DEFAULT_DRIVERS = frozenset(
     {
         "com.tencent.cloud.csi.cbs",

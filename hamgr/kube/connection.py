@@ -219,7 +219,7 @@ def _fault_in(source: Path | None, context: str) -> str:
 
     files = [] if source is None else [Path(each).expanduser() for each in str(source).split(os.pathsep)]
     fault = fault_of([file for file in files if file.is_file()], context)
-    return fault and f"{fault}; mend it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
+    return fault and f"{fault}; fix it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
 
 
 def _described(source: Path | None) -> str:

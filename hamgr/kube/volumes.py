@@ -106,7 +106,7 @@ def volume_of(pv: Mapping[str, Any]) -> Volume:
         raise UnusableVolume(
             422,
             "UnusableVolume",
-            f"PersistentVolume {name_of(pv)} is not a CSI volume, so nothing tells who holds its disk",
+            f"PersistentVolume {name_of(pv)} is not a CSI volume, so hamgr cannot tell which node has its disk",
         )
     write_back = _read_attributes(pv).get("data-cache-mode") == "writeback"  # GKE Data Cache
     return Volume(name_of(pv), str(csi["driver"]), str(csi["volumeHandle"]), bool(explain_multi_attach(pv)), write_back)

@@ -193,7 +193,7 @@ def test_a_drill_measures_what_a_fault_costs_and_leaves_the_cluster_as_it_was(li
     assert live.hamgr("maintenance", "on").returncode == 0
     try:
         live.wait(lambda: live.said()[0] != 0)
-        assert "no drill on a cluster that is not whole" in live.hamgr("drill", "leader", "--yes").stderr
+        assert "cannot start a drill while the cluster has warnings" in live.hamgr("drill", "leader", "--yes").stderr
     finally:
         live.hamgr("maintenance", "off")
     live.await_whole()

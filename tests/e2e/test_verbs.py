@@ -87,6 +87,6 @@ def test_a_fenced_node_is_let_back_by_order(live):
     host = live.host()
     other = next(name for name in ("n1", "n2", "n3") if name != host)
     assert live.hamgr("fence", other, "--yes").returncode == 0
-    assert f"{other} may take part again" in live.hamgr("unfence", other, "--wait").stdout
+    assert f"{other} may rejoin" in live.hamgr("unfence", other, "--wait").stdout
     live.await_whole()
     assert live.host() == host

@@ -311,9 +311,9 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     _become_master(group, session, own)
     if filtered:
         lost = f"the rows that its filter has left out, which {old} has"
-        return Promoted(f"promoted {name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+        return Promoted(f"promoted {name} at the request of {accepted_by}, who accepts to lose {lost}", lost)
     if apart:
-        return Promoted(f"promoted {name} by order of {accepted_by}, though it {errant}")
+        return Promoted(f"promoted {name} at the request of {accepted_by}, though it {errant}")
     return Promoted(f"promoted {name}: it has all that {old} has written")
 
 
@@ -354,7 +354,7 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
         losses.append("the rows that its filter has left out")
     lost = ", and ".join(losses if unapplied is None else [*losses, f"what it has not applied: {unapplied}"])
     how = f"who accepts to lose {lost}" if lost else "and no other instance has more"
-    return Promoted(f"promoted {name} by order of {accepted_by}, {how}", lost)
+    return Promoted(f"promoted {name} at the request of {accepted_by}, {how}", lost)
 
 
 def _hear_out(group: Group, own: Seen) -> tuple[dict[int, Seen], set[int]]:

@@ -14,7 +14,7 @@ from hamgr_agents.replication.gtid import Position, Writers, highest
 from hamgr_agents.replication.record import LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
-IF_LOST = "Only if that is lost for good"
+IF_LOST = "Only if that is lost permanently"
 """With which the way out of waiting for a disk begins."""
 SET_BACK = "as when a backup was restored or a disk was set back"
 """How an instance comes to lack what it has had."""
@@ -99,7 +99,7 @@ def judge(
     if lacking and better is not None and better != me and not own.trouble:
         if own.state.has_parted(heard[better].state):  # it has not more then, whatever its numbers
             told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
-            return Refuse(f"{told}. Name the node of that one; once it is promoted, an order goes back", better)
+            return Refuse(f"{told}. Name the node of that one; once it is promoted, a switchover can go back", better)
         has_more, other = _is_ahead_of(heard[better], own), heard[better].name
         then = (
             f"promoting {other} instead" if has_more or not accepted_by else f"name the node of {other}, which has them"
@@ -122,7 +122,7 @@ def judge(
         lost += f"; {own.name} is no whole copy: {own.trouble}" if own.trouble else ""
     else:
         lost = f"what it has not applied: {own.trouble}"
-    return Promote(f"promoted {own.name} by order of {accepted_by}, who accepts to lose {lost}", lost)
+    return Promote(f"promoted {own.name} at the request of {accepted_by}, who accepts to lose {lost}", lost)
 
 
 def _is_ahead_of(further: Heard, own: Heard) -> bool:

@@ -207,7 +207,7 @@ def _foreign(group: Group, record: SetRecord, session: Session, hosts: list[tupl
         return ""
     return (
         "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "
-        "SHOW SLAVE HOSTS, and have it connect anew with rpl_semi_sync_slave_enabled=0"
+        "SHOW SLAVE HOSTS, and have it reconnect with rpl_semi_sync_slave_enabled=0"
     )
 
 

@@ -156,7 +156,7 @@ class InstanceStart(SetAccess):
         if judged.state in _COMES_UP and replaced and replaced_by(pod) != replaced:
             # Once its server has started as that of a master, what only it has written is no longer taken back.
             delete_gracefully(access(ctx).kube, pod)
-            return f"another instance was promoted while {ctx.instance} was started: its pod is made anew"
+            return f"another instance was promoted while {ctx.instance} was started: its pod is recreated"
         if self._is_without_donor(ctx, pod):
             in_vain = self._copying(ctx, pod)
             with self._guard:

@@ -68,7 +68,7 @@ def render_drill(fault: str, hit: str, away: Sequence[Away], whole_s: float | No
         )
         for one in away
     ]
-    state = "the cluster is NOT whole yet" if whole_s is None else f"whole again after {whole_s:.1f} s"
+    state = "the cluster has NOT recovered yet" if whole_s is None else f"recovered after {whole_s:.1f} s"
     return "\n".join(part for part in (table(rows, title), f"{hit}: {state}") if part)
 
 
@@ -82,5 +82,5 @@ def _told(one: Away) -> str:
 def in_short(hit: str, away: Sequence[Away], whole_s: float | None) -> str:
     """The same as a sentence, for the record."""
     told = [f"{one.resource} {'not back' if one.away_s is None else f'away for {one.away_s:.2f} s'}" for one in away]
-    state = "not whole when its time was over" if whole_s is None else f"whole again after {whole_s:.1f} s"
+    state = "not recovered within the timeout" if whole_s is None else f"recovered after {whole_s:.1f} s"
     return "; ".join([hit, *told, state])

@@ -51,7 +51,9 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         if away and name in seen.in_turn:
             away += ", plus the start of its dependencies and up to 10 s to create the pod"
         elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
-            away += ", once a standby is warm there (up to 10 s; where none can be parked it is away for those, too)"
+            away += (
+                ", once a parked pod is ready there (up to 10 s; where none can be parked it is away for those, too)"
+            )
         yield f"  {name} {verb}{away}{blocked}"
     yield from (f"  {wait.reason}" for wait in seen.postponed)
 

@@ -101,7 +101,7 @@ def _outcome(line: SummaryLine, account: Account) -> str:
         "recover": f"recovered {'there' if same else f'on {there}'}",
         "restart": "restarted there",
         "migrate": f"migrated to {there} while it runs",
-        "reload": "told its new parameters there",
+        "reload": "reloaded there",
         "promote": f"promoted {'there' if same else f'on {there}'}"
         if account.nodes
         else f"started and promoted on {there}",

@@ -144,7 +144,7 @@ class ConfigMapSource:
         self._tell(f"ConfigMap {self.place} is applied as revision {new.number}", found, applied=True)
 
     def _refuse(self, why: str, found: Obj | None) -> None:
-        told = f"ConfigMap {self.place} is not in force: {why}"
+        told = f"ConfigMap {self.place} was not applied: {why}"
         if told != self.trouble:
             self.trouble = told
             self._tell(told, found, applied=False)

@@ -201,7 +201,7 @@ def kept_disks(cib: Cib, now: int) -> Iterator[NodeRule]:
         for instance in (each.history_id for each in node.running if not each.managed):
             for name, wanted in uses.items():
                 if name != instance and wanted & kept.get((instance, node.name), frozenset()):
-                    yield NodeRule(SHARED, name, "", f"{instance} has its disk on {node.name}, and is left alone there")
+                    yield NodeRule(SHARED, name, "", f"{instance} has its disk on {node.name}, and is unmanaged there")
 
 
 def lenders(cib: Cib) -> dict[str, Source]:

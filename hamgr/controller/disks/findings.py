@@ -151,7 +151,7 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
         )
     if pv is not None and is_terminating(pv):
         return (
-            f"PersistentVolume {named} of claim {told} is being deleted: it cannot be attached anew, so nothing can "
+            f"PersistentVolume {named} of claim {told} is being deleted: it cannot be attached again, so nothing can "
             f"fail over. Keep the data: {RETAIN.format(pv=named)}, then back them up, and a new PersistentVolume "
             "of the same driver and handle"
         )

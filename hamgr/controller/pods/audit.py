@@ -120,7 +120,7 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
     if namespace_of(pod) not in known.namespaces:
         yield found(
             *(Kind.BORROWED, Rule.NONE),
-            f"carries our label {LABEL_CLUSTER} in a namespace that no resource uses: it is left alone",
+            f"carries our label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod",
         )
     elif known.memberships.get(node) is MembershipState.FENCED and uid_of(pod) not in known.dealt_with:
         if node not in known.being_fenced:
@@ -161,7 +161,7 @@ def _why_unprobed(node: str, known: Known) -> str:
 
 def _late(lives: bool, node: str, found: Any) -> Finding:
     if lives:
-        text = f"has appeared on {node} after that was fenced: it is looked after once {node} is back"
+        text = f"has appeared on {node} after that was fenced: hamgr probes it once {node} is back"
         late: Finding = found(Kind.LATE, Rule.NONE, text, _PROBED_SOON_S)
         return late
     fenced: Finding = found(Kind.LATE, Rule.FENCE, f"has appeared on {node} after that was fenced: it is fenced again")

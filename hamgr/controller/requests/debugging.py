@@ -122,7 +122,7 @@ class Debugging:
         if self._is_managed(resource):
             whole = whole_of(self._cluster.cib(), resource)
             name = resource if whole is None else whole.id
-            text = f"the cluster looks after {resource} and would act on it at the same time: first `hamgr unmanage "
+            text = f"the cluster manages {resource} and would act on it at the same time: first `hamgr unmanage "
             raise Refusal(f"{text}{name}`, afterwards `hamgr manage {name}`", Exit.UNAVAILABLE)
         if not self._parts.transitions.idle or self._leader.fences.running:
             text = f"the cluster is at work: nothing was done. `hamgr wait`, then {task} {resource} again"

@@ -131,7 +131,7 @@ class Drills:
             doc = StatusDoc("")
         if not doc.nodes or verdict(doc.found):
             told = "; ".join(finding.text for finding in doc.found[:3]) or "its status cannot be read"
-            raise Refusal(f"no drill on a cluster that is not whole: {told}", Exit.UNAVAILABLE)
+            raise Refusal(f"cannot start a drill while the cluster has warnings: {told}", Exit.UNAVAILABLE)
         if not self._parts.transitions.idle or self._leader.fences.running:
             raise Refusal("no drill while the cluster is at work: `hamgr wait`", Exit.UNAVAILABLE)
 

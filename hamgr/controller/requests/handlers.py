@@ -215,7 +215,7 @@ class RequestHandlers:
         self._start_checks.force(forced)
         if not order.only_asks:
             self._waiting.note_order(order)
-            text = f"{request.by} ordered: {order.told()}"
+            text = f"{request.by} requested: {order.told()}"
             self._recorder.emit("order", text, kind=order.kind, by=request.by)
         return answer if isinstance(answer, Inquiry) else to_value(answer)
 
@@ -296,7 +296,7 @@ class RequestHandlers:
             raise Refusal(f"node {node} was not fenced, as far as the history goes", Exit.NO_OBJECT)
         self._fences.forgive(last)
         self._cluster_state.unfence(node, last.id)
-        self._transitions.reschedule(f"{by} let {node} take part again")
+        self._transitions.reschedule(f"{by} let {node} rejoin")
         return Inquiry(lambda: api.Removed((f"taint {OUT_OF_SERVICE}",) if unfence_by_order(kube, node) else ()))
 
     def _pod(self, name: str) -> PodTarget | None:

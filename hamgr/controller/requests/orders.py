@@ -107,7 +107,7 @@ class Orders:
         self._refuse_before_fences(name, "`hamgr status` says what the fence waits for")
         wanted = self._cluster_state.overrides.resource_meta(name, "target-role", "Stopped")
         if self._would_run(name, wanted):
-            text = f"{name} would not be stopped: it, its node or the cluster is left alone (`hamgr why {name}`)"
+            text = f"{name} would not be stopped: it is unmanaged or in maintenance (`hamgr why {name}`)"
             raise Refusal(text, Exit.ERROR)
         self.take(order.kind, by, wanted, once=True)
         return api.Done()

@@ -244,7 +244,7 @@ def refuse_to_unmanage_follower(parts: Parts, resource: str) -> None:
         return
     clone, _ = _with_roles(parts, resource)
     text = f"no instance of {clone} could be promoted while {resource} alone is unmanaged. Nothing was changed"
-    raise Refusal(f"{text}: `hamgr unmanage {clone}` leaves all of the set alone", Exit.USAGE)
+    raise Refusal(f"{text}: `hamgr unmanage {clone}` unmanages the whole set", Exit.USAGE)
 
 
 def restart(parts: Parts, resource: str, by: str) -> api.Done:
@@ -255,7 +255,7 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
     if not running:
         raise Refusal(f"{resource} does not run, so it cannot be restarted: `hamgr why {resource}`", Exit.ERROR)
     if (master := _untended(running)) is not None:
-        advice = f"mend that first. Only if the servers need new certificates: `hamgr disable {resource}`, `enable`"
+        advice = f"fix that first. Only if the servers need new certificates: `hamgr disable {resource}`, `enable`"
         raise _refusal(master, "have a replica follow it again", advice)
     has_master = any(peer.role == PROMOTED for peer in running)
     if out := next((peer for peer in running if has_master and is_kept_out(peer.instance, peer.attributes)), None):
@@ -285,7 +285,7 @@ def _refuse_while_untended(peers: Sequence[Peer], node: str) -> None:
     for a replica."""
     if (master := _untended(peers)) is not None and any(peer.node == node for peer in peers):
         risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
-        raise _refusal(master, risk, "mend that first; `--anyway` stops it all the same")
+        raise _refusal(master, risk, "fix that first; `--anyway` stops it all the same")
 
 
 def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collection[str]) -> None:
@@ -317,5 +317,5 @@ def _untended(peers: Sequence[Peer]) -> Peer | None:
 
 
 def _refusal(master: Peer, risk: str, advice: str) -> Refusal:
-    text = f"hamgr cannot look after {master.instance} on {master.node}, nor {risk}: {master.untended}"
+    text = f"hamgr cannot manage {master.instance} on {master.node}, nor {risk}: {master.untended}"
     return Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)

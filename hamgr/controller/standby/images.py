@@ -157,7 +157,7 @@ class Images:
         """why: the image does not come; empty: it is there."""
         resource = instance_of(standby)
         text = (
-            f"image {pull.image} is not pulled to {pull.node} for the standby of {resource}, so a start there would "
+            f"image {pull.image} is not pulled to {pull.node} for the parked pod of {resource}, so a start there would "
             f"wait for it, or fail: {why}"
         )
         with self._lock:

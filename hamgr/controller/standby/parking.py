@@ -321,7 +321,7 @@ class Parking:
         for node in sorted(set(self._crowded.values())):
             names = sorted(resource for resource, there in self._crowded.items() if there == node)
             text = (
-                f"node {node} has no room for a standby of {some_of(names)}: it is near its kubelet's "
+                f"node {node} has no room for a parked pod of {some_of(names)}: it is near its kubelet's "
                 "limit of pods, and no other node would take over. A failover takes up to 10 s longer; raise "
                 "`maxPods` there, or add a node"
             )

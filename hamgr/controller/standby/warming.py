@@ -42,7 +42,9 @@ class Warming:
         if run.warming:
             more = f" (and those of {len(run.warming) - 1} more)" if len(run.warming) > 1 else ""
             resource, node = _way(run.actions[min(run.warming)])
-            text = f"{resource} serves on until its standby on {node}{more} is warm, for {_PATIENCE_S:g} s at most"
+            text = (
+                f"{resource} keeps serving until its parked pod on {node}{more} is ready, for {_PATIENCE_S:g} s at most"
+            )
             self._recorder.emit("warming", text, resource=resource, node=node)
 
     def advance(self, run: TransitionRun) -> None:

@@ -57,7 +57,7 @@ def depends(leaf: ResourceStatus, down: list[ResourceStatus], accounts: Mapping[
 
 # What keeps a resource as a whole from running, the weightiest first, and what ends that.
 _HELD = {
-    "blocked": "find out why under Failed Resource Actions, mend it, then `hamgr cleanup {resource}`",
+    "blocked": "find out why under Failed Resource Actions, fix it, then `hamgr cleanup {resource}`",
     "maintenance-mode": "`hamgr maintenance off`",
     "node-maintenance": "`hamgr maintenance off {node}`",
     "unmanaged": "`hamgr manage {resource}`, or is-managed in the cluster file",
@@ -87,7 +87,7 @@ def why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> s
     failure = circumstance(account, "failed")
     barred = any(True for candidate in account.candidates for _ in _barriers(candidate, {}))
     if failure is not None and not account.next_node and not barred:
-        advice = f"mend the cause, then `hamgr cleanup {leaf.id}`"
+        advice = f"fix the cause, then `hamgr cleanup {leaf.id}`"
         return f"{_clause(sentences.circumstance(failure))} ({advice})"
     if account.next_node:
         return f"it is to be started on {account.next_node}, and that waits: `hamgr events -f` shows for what"
@@ -197,7 +197,7 @@ _UNFIT_ADVICE = {
     "offline": "bring {node} back",
 }
 
-MEND = "mend the cause, then `hamgr cleanup {resource}`"
+MEND = "fix the cause, then `hamgr cleanup {resource}`"
 
 TRIED_AGAIN = f"{MEND}; by itself it is tried again after its failure-timeout"
 

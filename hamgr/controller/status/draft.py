@@ -181,7 +181,7 @@ def _node(node: Node, seen: NodeStatus) -> NodeStatus:
 def _degraded(cib: Cib) -> Iterator[Finding]:
     for state in cib.node_states:
         for resource, why in history.degraded(state).items():
-            how = "does not serve" if state.attributes.get(f"{AILING}{resource}") else "serves, but not as it should"
+            how = "does not serve" if state.attributes.get(f"{AILING}{resource}") else "is degraded"
             text = f"{resource} on {state.name} {how}: {why}"
             yield Finding(RESOURCE_DEGRADED, text, CRITICAL, resource, state.name)
 

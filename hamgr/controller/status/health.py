@@ -83,7 +83,7 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
         yield Finding("node-maintenance", f"{text}; end it with `hamgr maintenance off {name}`", node=name)
     if node.standby_onfail:
         text = f"node {name} is in standby because an action with on-fail=standby has failed there"
-        yield Finding("node-standby-onfail", f"{text}; mend the cause, then `hamgr cleanup --node {name}`", node=name)
+        yield Finding("node-standby-onfail", f"{text}; fix the cause, then `hamgr cleanup --node {name}`", node=name)
 
 
 def _unwatched_services(doc: StatusDoc, node: str) -> str:

@@ -54,14 +54,14 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                     yield Lasting(Finding("writes-wait", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 if why := node.attributes.get(f"{UNTENDED}{leaf.id}", ""):
                     text = (
-                        f"hamgr cannot look after {leaf.id} on {node.name}: {why}. Until it can, count on no failover, "
+                        f"hamgr cannot manage {leaf.id} on {node.name}: {why}. Until it can, count on no failover, "
                         "and writes wait when the replicas are lost"
                     )
                     yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 if _is_alone(top, leaf, node):
                     text = (
                         f"no replica could take over from {leaf.id} on {node.name}: a failover has to bring its disk "
-                        f"up elsewhere. `hamgr status` and `hamgr why {top.id}` tell of the other instances"
+                        f"up elsewhere. `hamgr status` and `hamgr why {top.id}` show the other instances"
                     )
                     yield Lasting(Finding(_MASTER_ALONE, text, resource=leaf.id, node=node.name), REPLICA_S)
                 continue
@@ -105,7 +105,7 @@ def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
     if len(places) > 1 and len(set(places)) == 1 and len(doc.nodes) > 1:
         text = (
             f"all instances of {top.id} that run are on {places[0]}: if that is lost, a failover has to bring a disk "
-            f"up elsewhere. `hamgr why {top.id}` tells what keeps them from the other nodes"
+            f"up elsewhere. `hamgr why {top.id}` shows what keeps them from the other nodes"
         )
         yield Finding("set-on-one-node", text, resource=top.id, node=places[0])
 

@@ -59,7 +59,7 @@ _BLINK_S = 1.0  # for which a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
 _DOUBTS = ("etcd-stale", "api-stale", "disk-doomed")  # what holds back an order, too
-_NOT_HEARD_OF = "nothing was heard of it since: bring it back when it suits you"
+_NOT_HEARD_OF = "it has been silent since: repair and boot it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -398,7 +398,7 @@ class Reporter:
             if why := self._observations.host(node).unseen:
                 text = (
                     f"the hamgrd on {node} cannot look at the kubelet's disks ({why}): it does not see one that is "
-                    "full or read-only, and a standby comes later after a reboot. Give it the group root (the chart's "
+                    "full or read-only, and parking is slower after a reboot. Give it the group root (the chart's "
                     "`lookAtDisks`), and the kubelet's directory as `kubernetes.kubelet-dir`"
                 )
                 yield Finding("disks-unseen", text, node=node)
@@ -481,7 +481,7 @@ class Reporter:
             if any(LEVELS[level.level].needs_promise for level in levels) and self._observations.promise(node) is None:
                 text = (
                     f"level watchdog is configured for {node}, whose hamgrd does not promise to fence the node: "
-                    "set self-fencing there (docs/fencing.md)"
+                    "set self-fencing there (docs/self-fencing.md)"
                 )
                 yield Finding("no-self-fence", text, node=node)
 

@@ -66,7 +66,7 @@ def of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
     for leaf in primitives(resource):
         found = list(_of_what_runs(leaf, doc, insight))
         if not found and leaf.nodes:
-            then = "it is to be stopped" if leaf.managed else "it is left alone"
+            then = "it is to be stopped" if leaf.managed else "it is unmanaged or in maintenance"
             text = f"{leaf.id} is not in the cluster file any more and still on {', '.join(leaf.nodes)}: {then}"
             found = [Finding("resource-orphaned", text, resource=leaf.id, node=", ".join(leaf.nodes))]
         yield from found
@@ -217,8 +217,8 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
     if leaf.id in insight.unwarmed and _can_fail_over(leaf, doc, insight):
         node = insight.unwarmed[leaf.id]
-        why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may tell why"
-        text = f"{leaf.id} has no warm pod on {node}, so a failover takes longer, by up to 10 s as a rule: {why}"
+        why = insight.not_parked.get(leaf.id) or f"`kubectl describe pod {pod_name(leaf.id, node)}` may show the cause"
+        text = f"{leaf.id} has no ready parked pod on {node}, so a failover takes longer, usually by up to 10 s: {why}"
         yield Lasting(Finding(_NOT_WARM, text, resource=leaf.id, node=node), after_s=PARKING_S)
 
 
@@ -229,7 +229,9 @@ def warming(doc: StatusDoc, insight: Insight) -> Iterator[Finding]:
     cold = (leaf for leaf in doc.leaves() if leaf.id in insight.unwarmed and not (leaf.warm or leaf.id in warned))
     if names := [leaf.id for leaf in cold if not is_down(leaf) and _can_fail_over(leaf, doc, insight)]:
         what = names[0] if len(names) == 1 else f"{len(names)} resources"
-        yield Finding(STANDBY_WARMING, f"no standby of {what} is warm yet, so a failover would take up to 10 s longer")
+        yield Finding(
+            STANDBY_WARMING, f"no parked pod of {what} is ready yet, so a failover would take up to 10 s longer"
+        )
 
 
 def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:

@@ -52,7 +52,7 @@ def bound_of(settings: Settings) -> Bound | None:
     if act_s < _RENEWALS_TO_MISS * interval_s - 1e-9:
         needed = takes_s * RENEWALS_PER_TTL / (RENEWALS_PER_TTL - 1 - _RENEWALS_TO_MISS)
         raise SettingsError(
-            f"self-fencing cannot keep its word: with times.member-ttl of {settings.times.member_ttl} and {what} the "
+            f"self-fencing cannot act in time: with times.member-ttl of {settings.times.member_ttl} and {what} the "
             f"node would have to act {act_s:g} s after a renewal, before {_RENEWALS_TO_MISS} renewals "
             f"({_RENEWALS_TO_MISS * interval_s:g} s) can have failed; set times.member-ttl to {-int(-needed // 1)}s "
             "or more, or shorten the other one"

@@ -31,13 +31,12 @@ LEVEL = LevelSpec(
     "manual",
     ISOLATE_FIRST,
     happens="an operator says that the node is off",
-    proves="the operator's word that the node is off",
-    leaves_open="as good as the look the operator took; the word is refused while the node's hamgrd or kubelet renews "
-    "its lease",
+    proves="the operator's confirmation that the node is off",
+    leaves_open="a false confirmation; it is refused only while the node's hamgrd or kubelet renews its lease",
     isolation=IsolationSpec(
         lambda _deps, _permit: ConfirmedOff(),
-        planned=lambda fence: f"take the operator's word that node {fence.target.node} is off",
-        under_way="taking the operator's word that the node is off",
+        planned=lambda fence: f"take the operator's confirmation that node {fence.target.node} is off",
+        under_way="taking the operator's confirmation that the node is off",
     ),
     reasons={
         "not-confirmed": "nobody has confirmed that node {node} is off: `hamgr fence --confirm {node}`",

@@ -30,7 +30,7 @@ LEVEL = LevelSpec(
     "volume",
     (Phase.INTENT, Phase.CUT, Phase.DELETE, Phase.DETACH, Phase.PROVED, Phase.RELEASE, Phase.DONE),
     happens="the pod is deleted by force, then its VolumeAttachments, which the attacher's finalizer guards",
-    proves="the CSI driver's word that the volumes are detached",
+    proves="the CSI driver's confirmation that the volumes are detached",
     leaves_open="the old processes may run on, without their disk: whatever else they reach (an API, a message queue) "
     "they still reach",
     unfit=unfit,

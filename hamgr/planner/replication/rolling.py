@@ -78,7 +78,7 @@ def choose_turn(
     if len(running) < 2 and not missing:
         return Turn()
     if promoted is not None and promoted.untended:  # nobody would follow again
-        why = f"no instance is restarted until hamgr can look after {promoted.instance}"
+        why = f"no instance is restarted until hamgr can manage {promoted.instance}"
         return Turn(frozenset(restarting), why=why)
     replicas = {peer.number for peer in running if peer.role == UNPROMOTED}
     behind = {peer.number for peer in running if peer.role == UNPROMOTED and not _is_relied_on(peer)} | set(missing)
@@ -211,7 +211,7 @@ def _without_heir(one: Turn, cib: Cib, peers: Iterable[Peer], in_maintenance: Ca
     """The master is restarted where it is, unless another instance is only left alone for a while."""
     for peer in (each for each in peers if each.node and each.instance != one.leaves):
         if in_maintenance(peer.node) or history.awaits_stop(history.node_state(cib, peer.node), peer.instance):
-            return Turn(one.kept, why=f"{one.leaves} is restarted once {peer.instance} is looked after again")
+            return Turn(one.kept, why=f"{one.leaves} is restarted once {peer.instance} can be managed again")
     return Turn(one.kept - {number_of(one.leaves)})
 
 

@@ -59,7 +59,7 @@ _CIRCUMSTANCES: Mapping[str, Callable[[Reason], str]] = {
     ),
     "ticket": lambda r: f"Its ticket {r.data['ticket']} is not granted (loss-policy={r.data['policy']}).",
     "unclean": lambda r: f"Node {r.node} has to be fenced: {r.data['why']}.",
-    "locked": lambda r: f"It waits for {r.node}, which was shut down in good order (shutdown-lock).",
+    "locked": lambda r: f"It waits for {r.node}, which was shut down gracefully (shutdown-lock).",
 }
 
 _STEPS: Mapping[str, Callable[[Reason], str]] = {
@@ -78,7 +78,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "no-shuffle": lambda r: "it stays until all instances are well, each on a node of its own",
     "orphan": lambda r: "it is no longer configured",
     "promotion-preference": lambda r: "its promotion score there",
-    "shutdown-lock": lambda r: "it waits for another node, which was shut down in good order (shutdown-lock)",
+    "shutdown-lock": lambda r: "it waits for another node, which was shut down gracefully (shutdown-lock)",
     "stickiness": lambda r: "stickiness: it runs there",
     "ticket": lambda r: "its ticket is not granted",
     "to-be-stopped": lambda r: "it is to be stopped",

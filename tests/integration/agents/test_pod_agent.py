@@ -893,7 +893,7 @@ def test_nothing_is_parked_before_kubernetes_knows_where_the_disk_is(
         return agent.perform("park", context("db", "n2", template=WITH_DISK))
 
     for refused in (parked_after("pv-data", 2020), parked_after("pv-other", 2999)):
-        assert refused.reason.endswith("kube-controller-manager has not told yet that it knows pv-data to be on n1")
+        assert refused.reason.endswith("kube-controller-manager has not yet reported pv-data to be on n1")
     if sign == "event":
         assert parked_after("pv-data", 2999).rc is Ocf.OK
         return

@@ -144,7 +144,7 @@ def test_a_failed_snapshot_is_told_and_replaced_once_the_class_is_another(kube, 
     kube.patch_merge(f"{SNAPSHOT}/status", {"status": {"error": {"message": "class fast not found"}}})
     assert "class fast not found" in waits(third, "may-start")
     mended = replace(third, params={**third.params, "snapshot_class": "slow"})
-    assert "is made anew" in waits(mended)
+    assert "is recreated" in waits(mended)
     waits(mended)
     assert [class_of(each) for each in snapshots(kube)] == ["slow"]
 

@@ -122,7 +122,10 @@ def test_status_is_what_the_leader_published(store, leadership, capsys):
     assert main(["status"]) == 0
     shown = capsys.readouterr().out
     assert "Current DC: NONE" in shown
-    assert "Warnings:\n  * CRITICAL: nobody leads, so nothing is decided, moved or fenced, and no hamgrd runs" in shown
+    assert (
+        "Warnings:\n  * CRITICAL: there is no leader, so nothing is decided, moved or fenced, and no hamgrd runs"
+        in shown
+    )
     store.transact(puts={"members/n1": {"node": "n1"}})
     assert main(["status"]) == 0
     assert "though hamgrd runs on n1. One of them leads within seconds, unless" in capsys.readouterr().out
@@ -235,15 +238,21 @@ def test_events_are_shown_oldest_first(store, leadership, capsys):
             "there were no failures",
         ),
         (["enable", "db"], "target-role", {"resource": "db", "role": None}, {}, "db may run"),
-        (["unmanage", "db"], "managed", {"resource": "db", "on": False}, {}, "db is left alone; undo: hamgr manage db"),
+        (["unmanage", "db"], "managed", {"resource": "db", "on": False}, {}, "db is unmanaged; undo: hamgr manage db"),
         (["manage", "db"], "managed", {"resource": "db", "on": True}, {}, "db is managed as the cluster file says"),
         (["disable", "db"], "target-role", {"resource": "db", "role": "Stopped"}, {}, "db is to be stopped"),
         (["standby", "n1"], "standby", {"node": "n1", "on": True, "anyway": False}, {}, "n1 is in standby"),
         (["standby", "n1", "--anyway"], "standby", {"node": "n1", "on": True, "anyway": True}, {}, "n1 is in standby"),
-        (["unstandby", "n1"], "standby", {"node": "n1", "on": False, "anyway": False}, {}, "n1 takes part again"),
+        (
+            ["unstandby", "n1"],
+            "standby",
+            {"node": "n1", "on": False, "anyway": False},
+            {},
+            "n1 can run resources again",
+        ),
         (["maintenance", "on"], "maintenance", {"node": "", "on": True}, {}, "maintenance of the cluster is on"),
         (["maintenance", "off", "n1"], "maintenance", {"node": "n1", "on": False}, {}, "maintenance of n1 is off"),
-        (["unfence", "n1"], "unfence", {"node": "n1"}, {"removed": ["taint"]}, "removed taint\nn1 may take part again"),
+        (["unfence", "n1"], "unfence", {"node": "n1"}, {"removed": ["taint"]}, "removed taint\nn1 may rejoin"),
     ],
 )
 def test_requests_reach_the_leader_as_agreed(leader, capsys, arguments, kind, body, answer, shown):
@@ -391,7 +400,7 @@ def test_whoever_gives_up_learns_what_becomes_of_the_request(store, leadership, 
 def test_waiting_for_a_leader_is_not_silent(store, capsys):
     with pytest.raises(RequestTimeout, match="it was called off: nothing was done"):
         ask_through(store, Standby("n1", on=True), timeout_s=0.1)
-    assert capsys.readouterr().err == "nobody leads at the moment: waiting up to 0.1 s for a leader\n"
+    assert capsys.readouterr().err == "there is no leader: waiting up to 0.1 s for a leader\n"
 
 
 def test_following_events_shows_new_ones(store, leadership, monkeypatch, capsys):

@@ -80,7 +80,7 @@ def gitops(etcd_server: EtcdServer, world: Kubernetes) -> Iterator[GitOps]:
 
 def test_a_commit_is_applied_refused_and_allowed(gitops: GitOps) -> None:
     gitops.source.look()
-    assert gitops.source.trouble == "ConfigMap default/cluster is not in force: it does not exist"
+    assert gitops.source.trouble == "ConfigMap default/cluster was not applied: it does not exist"
     gitops.create(FILE)
     assert (gitops.in_force().number, gitops.in_force().text, gitops.source.trouble) == (1, FILE, "")
     assert gitops.in_force().by == "ConfigMap default/cluster"
@@ -128,7 +128,7 @@ def test_a_leader_goes_by_it_and_says_so(site, world: Kubernetes) -> None:
     wait_until(lambda: site.runs_on("n1") and site.idle())
     assert site.store.get("state/config-owner").value == "default/cluster"
     world.kube.patch_merge(PATH, {"data": {"cluster.yaml": changed}})
-    refused = "ConfigMap default/cluster is not in force: it would interrupt db"
+    refused = "ConfigMap default/cluster was not applied: it would interrupt db"
     wait_until(lambda: any(text.startswith(refused) for text in site.status().warnings))
     assert site.runs_on("n1")
     world.kube.patch_merge(PATH, {"metadata": {"annotations": {ANNOTATION: fingerprint(changed)}}})

@@ -153,8 +153,8 @@ def test_when_most_nodes_fall_silent_nobody_is_fenced(site):
     site.whole()
     site.silence("n2", "n3")
     wait_until(lambda: site.events("fencing_held"))
-    assert "2 of 3 nodes look bad" in site.events("fencing_held")[0].text
-    wait_until(lambda: any("2 of 3 nodes look bad" in warning for warning in site.status().warnings))
+    assert "2 of 3 nodes are unreachable" in site.events("fencing_held")[0].text
+    wait_until(lambda: any("2 of 3 nodes are unreachable" in warning for warning in site.status().warnings))
     monitored = site.agent.called("monitor", "n1")
     wait_until(lambda: site.agent.called("monitor", "n1") > monitored + 2)
     assert site.session.asked == []

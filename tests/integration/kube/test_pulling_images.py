@@ -83,7 +83,7 @@ def test_a_pull_that_fails_is_told_until_it_succeeds_also_by_the_next_leader(lea
     leader.report(pod, BACK_OFF)
     leader = Leader(leader.kube, leader.cache)
     assert leader.look("a")
-    assert "image mariadb:10.11 is not pulled to n2 for the standby of a" in leader.told()
+    assert "image mariadb:10.11 is not pulled to n2 for the parked pod of a" in leader.told()
     assert leader.told().endswith("toomanyrequests")
     leader.report(pod, PULLED)
     assert (leader.look("a"), leader.told()) == ([], "")

@@ -87,7 +87,7 @@ def test_a_node_crashed():
 
 
 def move(log, at_s, source, dest):
-    log.add(at_s, "order", f"anna ordered: move database {dest}")
+    log.add(at_s, "order", f"anna requested: move database {dest}")
     log.decide(at_s + 0.01, "anna has ordered a move", "move", source, dest)
     log.start(at_s + 0.5, "mariadb", "mariadb", source, task="stop")
     for after_s, (name, agent) in zip((1, 2, 2.5), PARTS, strict=True):
@@ -109,7 +109,7 @@ def test_what_is_ordered_right_after_a_disturbance_is_another_story():
 def test_an_order_in_the_middle_of_a_recovery_is_not_the_cause_of_its_rest():
     log = a_crash()
     log.events.pop()
-    log.add(14, "order", "anna ordered: attribute rack")
+    log.add(14, "order", "anna requested: attribute rack")
     log.add(40, "operation", "start of copy:1 on n2 failed", "error", "n2", "copy:1", task="start", rc=1)
     log.ended(41)
     assert [one.cause for one in incidents(log.events, [fence(11.02)])] == ["node n1 fell silent"]
@@ -117,7 +117,7 @@ def test_an_order_in_the_middle_of_a_recovery_is_not_the_cause_of_its_rest():
 
 def test_an_order_just_before_a_crash_is_no_part_of_it():
     log = a_crash()
-    log.events.insert(1, (1, Event(text_of(NOON - 4), "order", "anna ordered: cleanup", "info", "", "", {})))
+    log.events.insert(1, (1, Event(text_of(NOON - 4), "order", "anna requested: cleanup", "info", "", "", {})))
     (one,) = incidents(log.events, [fence(11.02)])
     assert (one.steps[0].kind, phases(one)[0].until_s) == ("heard", 10.75)
 
@@ -200,15 +200,15 @@ def test_what_is_not_over_says_so():
 
 def test_an_order_is_told_as_one():
     log = Log()
-    log.add(-5, "order", "ann@desk ordered: cleanup", kind="cleanup", by="ann@desk")
-    log.add(0, "order", "ann@desk ordered: standby node=n1 on=true", kind="standby", by="ann@desk")
+    log.add(-5, "order", "ann@desk requested: cleanup", kind="cleanup", by="ann@desk")
+    log.add(0, "order", "ann@desk requested: standby node=n1 on=true", kind="standby", by="ann@desk")
     log.decide(0.1, "ann@desk asked for standby", "move", "n1", "n2")
     log.start(2, "clients", "service", "n1", 500, "stop")
     for at_s, (name, agent) in zip((3, 4, 5), PARTS, strict=True):
         log.start(at_s, name, agent, "n2")
     log.ended(5)
     (one,) = incidents(log.events, [])
-    assert (one.ordered, one.cause) == (True, "ann@desk ordered: standby node=n1 on=true")
+    assert (one.ordered, one.cause) == (True, "ann@desk requested: standby node=n1 on=true")
     assert (one.outages[0].took_s, one.outages[0].since_by) == (3.5, "clients was told to stop")
     assert one.steps[0].kind == "ordered"
 

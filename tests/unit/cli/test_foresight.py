@@ -22,4 +22,4 @@ def test_what_is_stopped_for_good_is_not_away_for_a_while() -> None:
 
 def test_a_move_takes_longer_where_no_standby_is_warm() -> None:
     assert told({"action": "move", "source": "n1", "dest": "n2"}).endswith("away for about 7 s")
-    assert "once a standby is warm there (up to 10 s" in told({"action": "move", "source": "n1", "dest": "n3"})
+    assert "once a parked pod is ready there (up to 10 s" in told({"action": "move", "source": "n1", "dest": "n3"})

@@ -54,7 +54,7 @@ def test_every_verb_can_be_loaded_and_says_what_it_does(verb, capsys):
         ),
         (["fence", "n1", "n2"], 64, "Got unexpected extra argument (n2)"),
         (["fence", "--confirm", "n1"], 64, "Is n1 off? If not, two writers will destroy data. Say --yes"),
-        (["fence", "--confirm", "--dry-run", "n1"], 64, "--dry-run does nothing, --confirm puts your word on record"),
+        (["fence", "--confirm", "--dry-run", "n1"], 64, "--dry-run does nothing, --confirm records your confirmation"),
         (["fence", "--confirm", "--level", "volume", "n1"], 64, "--confirm is level manual: leave --level out"),
         (["fence", "--reason", "x", "n1"], 64, "--reason is recorded with --confirm, and with nothing else"),
         (["fence", "--timeout", "nan", "n1"], 64, "'nan' is not a number of seconds"),
@@ -160,7 +160,7 @@ def test_a_file_that_may_not_be_read_is_no_wrong_usage():
 def test_a_bug_is_one_line_too(capsys, monkeypatch):
     monkeypatch.setattr("hamgr.cli.status.store_config", lambda _target: 1 / 0)
     assert main(["status"]) == 1
-    assert "this should not have happened (ZeroDivisionError" in capsys.readouterr().err
+    assert "internal error (ZeroDivisionError" in capsys.readouterr().err
 
 
 def test_verify_lists_every_problem(capsys, tmp_path):

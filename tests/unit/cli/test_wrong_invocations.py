@@ -61,7 +61,7 @@ TABLE = (
     ("events --follow --until 03:00", USAGE, "--follow has no end, --until sets one: choose one of them"),
     ("incident --last --since 2h", USAGE, "ID, --last and --since choose in different ways: give one of them"),
     ("status --watch -s", USAGE, "--simple and --watch show the cluster in different ways: choose one"),
-    ("drill leader n1", USAGE, "the fault 'leader' wants nothing else: whoever leads is hit"),
+    ("drill leader n1", USAGE, "the fault 'leader' wants no target: the current leader is killed"),
     ("drill node", USAGE, "the fault 'node' wants a node"),
     ("drill pod db --level volume", USAGE, "--level is about the fault 'node'"),
     # values

@@ -524,7 +524,7 @@ def test_a_node_barred_by_failures_is_a_warning_while_another_is_left() -> None:
     assert world.where("db") != [where]
     found = Desk(world).look_ahead().findings
     assert {(f.code, f.severity) for f in found} == {("node-barred", WARNING)}
-    assert "may not run on n2 any more: db start failed on n2; mend the cause, then `hamgr cleanup db`" in found[0].text
+    assert "may not run on n2 any more: db start failed on n2; fix the cause, then `hamgr cleanup db`" in found[0].text
 
 
 def test_what_the_file_binds_to_one_node_is_meant_to_be_down_with_it() -> None:
@@ -564,7 +564,7 @@ def test_until_then_the_line_for_monitoring_says_that_no_standby_is_warm_yet() -
     desk = Desk(running())
     plain, _ = render_oneline(desk.look())
     desk.unwarmed = {"db": "n2"}
-    told = f"{plain}; no standby of db is warm yet, so a failover would take up to 10 s longer"
+    told = f"{plain}; no parked pod of db is ready yet, so a failover would take up to 10 s longer"
     assert render_oneline(desk.look()) == (told, 0)
     assert desk.look(after_s=26).notices == (), "it is a warning by then"
     desk.unwarmed = {}

@@ -195,9 +195,9 @@ def test_what_is_left_alone_keeps_its_disk_from_what_the_file_gives_it_to(left: 
         for probe in world.ops("monitor", "store"):
             world.end(probe, 7)
     (rule,) = world.cluster_state.rules
-    assert (rule.resource, rule.why) == ("store", f"disk has its disk on {node}, and is left alone there")
+    assert (rule.resource, rule.why) == ("store", f"disk has its disk on {node}, and is unmanaged there")
     world.cluster_state.set_overrides(overrides)
-    world.transitions.reschedule("it is looked after again")
+    world.transitions.reschedule("it can be managed again")
     world.end(stop_of(world, "disk"))
     world.settle()
     assert world.where("store")

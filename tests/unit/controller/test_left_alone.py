@@ -140,7 +140,7 @@ def test_why_of_one_instance_advises_nothing_about_another() -> None:
 
 def test_the_disks_of_a_set_are_not_left_alone_without_their_databases() -> None:
     day = day_with("pair")
-    with pytest.raises(Refusal, match="`hamgr unmanage a` leaves all of the set alone"):
+    with pytest.raises(Refusal, match="`hamgr unmanage a` unmanages the whole set"):
         day.order("managed", resource="disk", on=False)
     day.order("restart", resource="db")
     day.rest()

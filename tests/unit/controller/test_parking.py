@@ -933,7 +933,7 @@ def test_no_standby_waits_where_the_resource_would_not_stay_and_the_status_says_
     assert orders(world, pods, parking) == []
     (finding,) = parking.findings()
     assert (finding.code, finding.node, parking.wanted()) == ("standby-no-room", "n2", {})
-    assert finding.text.startswith("node n2 has no room for a standby of db")
+    assert finding.text.startswith("node n2 has no room for a parked pod of db")
     pods.pods.pop()
     world.time += 10
     assert (orders(world, pods, parking), list(parking.findings())) == ([("park", "n2")], [])
@@ -984,7 +984,7 @@ def test_the_status_says_why_none_was_parked() -> None:
     desk = Desk(world)
     desk.unwarmed, desk.not_parked = parking.wanted(), parking.refusals()
     (text,) = (each.text for each in desk.look(after_s=26).findings if each.code == "standby-not-warm")
-    assert text == "db has no warm pod on n2, so a failover takes longer, by up to 10 s as a rule: exceeded quota"
+    assert text == "db has no ready parked pod on n2, so a failover takes longer, usually by up to 10 s: exceeded quota"
     parking.note_result(OpResult(op, Ocf.OK, ExecStatus.DONE))
     assert not parking.refusals()
 

@@ -888,7 +888,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
     world.leader.operation_ended(OpResult(op, done.rc, ExecStatus.DONE, reason=done.reason))
     wanted = f"anna@vm wants {op.name} on {op.node} to be promoted, even if that loses acknowledged data"
     assert ("switchover", wanted) in world.told
-    lost = f"promoted {op.name} by order of anna@vm, who accepts to lose at least 3 transactions"
+    lost = f"promoted {op.name} at the request of anna@vm, who accepts to lose at least 3 transactions"
     assert ("operation", f"promote of {op.name} on {op.node} ok after 0.00 s: {lost}") in world.told
     world.advance()
     assert not orders(world, op.name), "it counts for no later failover"

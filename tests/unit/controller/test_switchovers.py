@@ -273,7 +273,7 @@ def test_no_instance_is_stopped_by_order_while_nobody_can_look_after_the_master(
     world, master, replica = serving()
     untended(world, master)
     for node, risk in ((master.node, "hand its role over"), (replica.node, "let it go on without the replica")):
-        with pytest.raises(Refusal, match=f"cannot look after {master.instance} on {master.node}, nor {risk}"):
+        with pytest.raises(Refusal, match=f"cannot manage {master.instance} on {master.node}, nor {risk}"):
             empty(world, kind, node)
     empty(world, kind, *{"n1", "n2", "n3"} - {master.node, replica.node})
     assert during(world, 2) == []
@@ -296,7 +296,7 @@ def test_no_replica_is_restarted_that_nobody_could_have_follow_again() -> None:
     world.cluster_state.update(replica.node, lambda before: history.outdated(before, replica.instance))
     world.transitions.reschedule("a changed definition")
     assert during(world, 3) == []
-    assert f"until hamgr can look after {master.instance}" in doing(world.transitions, [])
+    assert f"until hamgr can manage {master.instance}" in doing(world.transitions, [])
     mended = {f"untended-{master.instance}": None}
     world.cluster_state.update(master.node, lambda before: history.set_attributes(before, mended))
     assert during(world, 15) == ["stop db", "start db"]

@@ -91,7 +91,7 @@ def dashboard() -> list[str]:
 
 
 def page() -> list[str]:
-    text = (ROOT / "docs/operations.md").read_text()
+    text = (ROOT / "docs/monitoring.md").read_text()
     return [line for line in text.splitlines() if line.startswith("| `hamgr_")]
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 UNIT = Path(__file__).parents[3] / "systemd/hamgrd.service"
-WORST_EXPOSURE = 25  # tenths; docs/operations.md tells the score
+WORST_EXPOSURE = 25  # tenths
 
 pytestmark = pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="no systemd-analyze on this machine")
 

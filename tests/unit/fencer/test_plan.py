@@ -51,7 +51,7 @@ def test_an_orderly_stop_leaves_the_disk_alone() -> None:
     [
         ("node", ("pdu", "ipmi"), "switch node n1 off by pdu, ipmi and read its state back"),
         ("watchdog", (), "wait until the member lease of node n1 is gone for 5 s"),
-        ("manual", (), "take the operator's word that node n1 is off"),
+        ("manual", (), "take the operator's confirmation that node n1 is off"),
     ],
 )
 def test_a_node_that_is_off_loses_everything(level: str, devices: tuple[str, ...], isolate: str) -> None:

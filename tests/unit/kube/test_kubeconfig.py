@@ -13,7 +13,7 @@ from hamgr.kube.errors import BadConfiguration
 CLUSTERS = "clusters: [{name: k, cluster: {server: 'http://127.0.0.1:1'}}]\n"
 CONTEXTS = "contexts: [{name: c, context: {cluster: k, user: u}}]\n"
 CURRENT = "current-context: c\n"
-REMEDY = "; mend it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
+REMEDY = "; fix it, or name another one in $KUBECONFIG or kubernetes.kubeconfig"
 WHOLE = "and should be a mapping with `clusters`, `contexts` and `users`"
 
 

@@ -56,7 +56,7 @@ def test_a_relay_log_that_ends_in_half_an_event_is_not_taken_for_an_empty_one(da
     for _ in range(2):
         with pytest.raises(NotYet, match=f"cannot be read to its end .relay log {log.name}"):
             made.promote(1)
-    assert "by order of me" in made.promote(1, accepted_by="me").reason
+    assert "at the request of me" in made.promote(1, accepted_by="me").reason
     assert replica.ids() == ROWS
 
 

@@ -699,7 +699,7 @@ def test_a_former_master_that_did_not_follow_since_is_promoted_by_order(database
     made.gone = {1}
     with pytest.raises(Refused, match="the disk of db:1 is awaited"):
         made.promote(0)
-    assert "by order of anna" in made.promote(0, accepted_by="anna").reason
+    assert "at the request of anna" in made.promote(0, accepted_by="anna").reason
 
 
 def test_a_replica_that_cannot_apply_what_it_has_received_is_promoted_by_order(databases: Databases) -> None:
@@ -712,7 +712,9 @@ def test_a_replica_that_cannot_apply_what_it_has_received_is_promoted_by_order(d
     with pytest.raises(Refused, match=r"what it had received is not applied: .*out-of-order sequence number"):
         made.promote(1)
     promoted = made.promote(1, accepted_by="anna")
-    assert "by order of anna, who accepts to lose what it has not applied: what it had received" in promoted.reason
+    assert (
+        "at the request of anna, who accepts to lose what it has not applied: what it had received" in promoted.reason
+    )
     assert promoted.lost
 
 
@@ -841,7 +843,7 @@ def test_what_was_given_up_by_order_is_never_taken_for_the_sets_own(databases: D
     made.gone = {0, 2}
     with pytest.raises(Refused, match="may have acknowledged more"):
         made.promote(1)
-    assert "by order of anna" in made.promote(1, accepted_by="anna").reason
+    assert "at the request of anna" in made.promote(1, accepted_by="anna").reason
     shutil.rmtree(old.data)
     _copy(new, old)
     made.promote(1)
@@ -1038,7 +1040,7 @@ def test_a_replica_that_is_written_to_in_the_middle_of_a_switchover_is_promoted_
     assert (refused.value.better, made.record.master, made.look(1).read_only) == (0, 0, True)
     assert "goes on as the master" in made.promote(0).reason
     made.demote(0)
-    assert "by order of anna, though it has transactions that db:0" in made.promote(1, accepted_by="anna").reason
+    assert "at the request of anna, though it has transactions that db:0" in made.promote(1, accepted_by="anna").reason
 
 
 def test_the_password_of_hamgrs_account_is_changed_as_the_docs_say_and_nobody_is_locked_out(

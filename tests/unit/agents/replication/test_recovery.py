@@ -65,7 +65,7 @@ def test_nobody_is_promoted_while_only_a_missing_disk_may_have_acknowledged_rows
     assert isinstance(accepted, Promote)
     assert accepted.lost.startswith("what only db:0")
     assert accepted.lost.endswith("after GTID 0-*-10")
-    assert "by order of anna" in accepted.reason
+    assert "at the request of anna" in accepted.reason
 
 
 def test_against_a_master_that_is_heard_its_own_position_counts() -> None:
