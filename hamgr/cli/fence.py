@@ -15,6 +15,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import Confirm, Fence, FencePlan, PlanFence, Removed, Unfence
 from hamgr.api.status import FenceStatus, complete
 from hamgr.api.wire import to_value
+from hamgr.cib.text import escape_controls
 from hamgr.cli.carry_out import carry_out, order_options
 from hamgr.cli.completion import NODE, POD_OR_NODE
 from hamgr.cli.connection import open_store, target
@@ -200,20 +201,27 @@ class _Shower:
 
     def __call__(self, record: FenceStatus) -> None:
         for step in record.steps[self._shown :]:
-            click.echo(fitted(render_step(step.at_s, step.step, step.detail)))
+            click.echo(fitted(escape_controls(render_step(step.at_s, step.step, step.detail))))
         self._shown = max(self._shown, len(record.steps))
 
 
 def _conclude(record: FenceStatus) -> None:
-    click.echo(f"{record.target}: {record.outcome}{render_how(record)}")
+    click.echo(escape_controls(f"{record.target}: {record.outcome}{render_how(record)}"))
     if record.proof:
-        click.echo(fitted(f"proof: {record.proof}"))
+        click.echo(fitted(escape_controls(f"proof: {record.proof}")))
     if record.left:
-        click.echo(f"not released in time: {record.left} (the leader goes on with it: `hamgr status`, Warnings)")
+        click.echo(
+            escape_controls(
+                f"not released in time: {record.left} (the leader goes on with it: `hamgr status`, Warnings)"
+            )
+        )
     if record.error:
-        click.echo(f"hamgr: the fence of {record.target} failed: {record.error}", err=True)
+        click.echo(escape_controls(f"hamgr: the fence of {record.target} failed: {record.error}"), err=True)
     if record.outcome == "superseded":
-        click.echo(f"hamgr: the fence of {record.target} was not carried through: {record.steps[-1].detail}", err=True)
+        click.echo(
+            escape_controls(f"hamgr: the fence of {record.target} was not carried through: {record.steps[-1].detail}"),
+            err=True,
+        )
 
 
 def _plan(plan: FencePlan, output: str) -> int:
@@ -221,10 +229,10 @@ def _plan(plan: FencePlan, output: str) -> int:
         click.echo(as_document(to_value(plan), output))
         return Exit.OK
     for level in plan.levels:
-        click.echo(f"level {level.level} on {plan.node}:")
+        click.echo(escape_controls(f"level {level.level} on {plan.node}:"))
         for number, step in enumerate(level.steps, 1):
-            click.echo(f"{number:3}. {step}")
-        click.echo(f"  cannot be used: {level.unfit}" if level.unfit else f"  proves: {level.proves}")
+            click.echo(escape_controls(f"{number:3}. {step}"))
+        click.echo(escape_controls(f"  cannot be used: {level.unfit}" if level.unfit else f"  proves: {level.proves}"))
     click.echo("nothing was done")
     return Exit.OK
 

@@ -11,6 +11,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import AskDevice, FenceDeviceList, ListDevices, ListLevels, Topology, TopologyLevel
 from hamgr.api.status import FenceStatus, complete
 from hamgr.api.wire import to_value
+from hamgr.cib.text import escape_controls
 from hamgr.cli.completion import DEVICE, POD_OR_NODE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
@@ -84,7 +85,7 @@ def test(ctx: click.Context, device: str, output: str) -> int:
         return Exit.ERROR if answer.trouble else Exit.OK
     click.echo(f"device {device}: {'does not work' if answer.trouble else 'works'}")
     for node, state in answer.states.items():
-        click.echo(f"  {node}: {state}")
+        click.echo(f"  {node}: {escape_controls(state)}")
     if not answer.states:
         click.echo("  no level of any node uses it")
     if answer.trouble:
@@ -94,6 +95,10 @@ def test(ctx: click.Context, device: str, output: str) -> int:
 
 def render_fence(fence: FenceStatus, zone: tzinfo | None = None) -> Iterator[str]:
     """One fence in full."""
+    return map(escape_controls, _render_fence_lines(fence, zone))
+
+
+def _render_fence_lines(fence: FenceStatus, zone: tzinfo | None) -> Iterator[str]:
     how = render_how(fence)
     yield f"{render_time(fence.started_at, zone)}  {fence.action} of {fence.target}: {fence.outcome}{how}"
     yield f"  id {fence.id}, asked for by {fence.requested_by}, done by {fence.executed_by} (token {fence.token})"
@@ -110,7 +115,7 @@ def render_fence(fence: FenceStatus, zone: tzinfo | None = None) -> Iterator[str
 
 def _show(answer: FenceDeviceList | Topology, lines: Iterator[str], output: str) -> None:
     """An answer of the leader's, as it came or as lines for people."""
-    for line in lines if output == TEXT else (as_document(to_value(answer), output),):
+    for line in map(escape_controls, lines) if output == TEXT else (as_document(to_value(answer), output),):
         click.echo(line)
 
 

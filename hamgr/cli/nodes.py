@@ -8,6 +8,7 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Maintenance, SetAttribute
+from hamgr.cib.text import escape_controls
 from hamgr.cli.carry_out import carry_out, order_options
 from hamgr.cli.completion import ATTRIBUTE, NODE
 from hamgr.cli.connection import open_store, target
@@ -58,7 +59,7 @@ def get(ctx: click.Context, /, node: str, name: str, output: str) -> int:
             as_document({key: {"value": value, "origin": origin} for key, (value, origin) in found.items()}, output)
         )
     elif name:
-        click.echo(found[name][0])
+        click.echo(escape_controls(found[name][0]))
     else:
         click.echo(table((key, value, origin) for key, (value, origin) in sorted(found.items())))
     return Exit.OK
