@@ -26,7 +26,7 @@ def main() -> int:
     stale = []
     places = (
         ("reference-cli.md", "exit codes", exit_codes()),
-        ("architecture.md", "requests", requests()),
+        ("reference-store.md", "requests", requests()),
         ("fencing.md", "levels", fencing_levels()),
     )
     for page, name, table in ((DOCS / file, name, table) for file, name, table in places):

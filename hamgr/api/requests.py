@@ -322,6 +322,8 @@ class CheckDisks(Request[DiskFindings]):
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
+    """One check, and what it found."""
+
     name: str
     findings: tuple[Finding, ...]
 

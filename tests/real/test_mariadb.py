@@ -3,9 +3,10 @@
 import subprocess
 
 import pytest
-from fixtures.mariadb_cluster import quiet_display, running
+from fixtures.mariadb_cluster import quiet_display, running, shell
 from fixtures.real_cluster import CLUSTER_FILE, PATIENCE_S, PODS, RealCluster
 from hamgr_sandbox.client import ApiError
+from hamgr_sandbox.demo.cluster import NotInTime
 from hamgr_sandbox.demo.faults import SINGLE_ACTS
 from hamgr_sandbox.demo.scenario import play
 from hamgr_sandbox.oci.recipes import RECIPES
@@ -52,6 +53,34 @@ def test_a_disruption_budget_refuses_the_eviction_of_the_database(cluster):
     with pytest.raises(ApiError, match="disruption budget"):
         cluster.request("post", f"{PODS}/{pod['name']}/eviction", eviction)
     assert cluster.active_pod()["metadata"]["uid"] == pod["uid"]
+
+
+def test_a_move_is_refused_while_pod_security_would_refuse_the_next_pod(cluster):
+    cluster.until(cluster.quiet)
+    pod = cluster.active_pod()
+    other = min(set(cluster.sandbox.node_names) - {pod["spec"]["nodeName"]})
+    cluster.kubectl("label", "--overwrite", "namespace", "default", f"{ENFORCE}=restricted")
+    try:
+        cluster.until(lambda: "violates PodSecurity" in shell(cluster, "hamgr doctor || true"))
+        with pytest.raises(NotInTime, match="violates PodSecurity"):
+            cluster.order("move", "database", other, "--once")
+        cluster.until(lambda: "cannot fail over" in str(cluster.status()))
+    finally:
+        cluster.kubectl("label", "namespace", "default", f"{ENFORCE}-")
+    assert cluster.active_pod()["metadata"]["uid"] == pod["metadata"]["uid"]
+
+
+def test_setup_writes_private_credentials_that_work(cluster, tmp_path):
+    etcd = cluster.sandbox.etcd.store_config("sandbox")
+    access = f"--etcd {etcd.endpoints[0]} --ca {etcd.ca} --cert {etcd.cert} --key {etcd.key}"
+    script = f"""
+        hamgr setup --name sandbox --node n1 {access} --directory {tmp_path}
+        hamgrd --check --config {tmp_path}/hamgrd.yaml
+        hamgr --config {tmp_path}/hamgrd.yaml locate mariadb
+    """
+    assert cluster.serving_node() in shell(cluster, script).splitlines()[-1]
+    assert "hamgr-system:hamgrd" in cluster.kubectl("auth", "whoami", f"--kubeconfig={tmp_path}/kubeconfig")
+    assert {file.stat().st_mode & 0o777 for file in tmp_path.iterdir()} == {0o600}
 
 
 def test_a_start_waits_for_pod_security_and_a_quota_and_names_each(cluster):

@@ -1,4 +1,4 @@
-"""Every key that hamgr uses in etcd is in the table of docs/architecture.md, and no other."""
+"""Every key that hamgr uses in etcd is in the table of docs/reference-store.md, and no other."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ WHOLE_KEYS = {"activity", "config", "drill", "format", "heartbeat-key", "kuberne
 
 def documented() -> set[str]:
     """The keys of the table, without what stands in capitals for a name."""
-    section = (ROOT / "docs/architecture.md").read_text().partition("## etcd keys")[2].partition("\n## ")[0]
+    section = (ROOT / "docs/reference-store.md").read_text().partition("## etcd keys")[2].partition("\n## ")[0]
     cells = [line.split("|")[1] for line in section.splitlines() if line.startswith("| `")]
     return {re.sub(r"[A-Z].*", "", key) for cell in cells for key in re.findall(r"`([^`]+)`", cell)}
 
