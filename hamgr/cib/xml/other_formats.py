@@ -7,8 +7,8 @@ import re
 _FORMATS = (
     (
         r'(- )?[{ ]*"?apiVersion"? *:',
-        "This is a Kubernetes manifest, not a CIB: apply it with `kubectl apply -f`, then name the workload in a "
-        "cluster file with `template_from: deployment/NAME` (docs/tutorial.md).",
+        "This is a Kubernetes manifest, not a CIB: apply it with `kubectl apply -f`, then run "
+        "`hamgr adopt deployment/NAME` (docs/adopt.md).",
     ),
     (
         r"([$#] )?(sudo )?(/usr/sbin/)?pcs ",

@@ -28,7 +28,7 @@ def imported(tmp_path):
         ("node 1: n1\nprimitive vip IPaddr2", "crm shell.*cibadmin --query"),
         ("#!/bin/sh\nsudo pcs resource create a Dummy", "pcs commands.*pcs cluster cib"),
         ("Cluster Name: shop\r\n", "output of pcs.*pcs cluster cib"),
-        ("---\nkind: Deployment\napiVersion: apps/v1", "Kubernetes manifest.*kubectl apply"),
+        ("---\nkind: Deployment\napiVersion: apps/v1", "Kubernetes manifest.*kubectl apply.*hamgr adopt"),
         ('{"apiVersion": "v1"}', "Kubernetes manifest"),
         ("cluster: shop", "cluster file.*hamgr verify"),
     ],
