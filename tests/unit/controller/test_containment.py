@@ -7,6 +7,7 @@ import pytest
 from fixtures.leader_world import FILE, POWER_FENCING, ModelEtcd, ModelLeadership, World, published_by, reporter_of
 
 from hamgr.controller.fencing.guard import FenceGuard
+from hamgr.controller.status.outlook import stranded_without
 from hamgr.executor.ocf import ExecStatus
 from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
@@ -52,6 +53,7 @@ def test_resource_is_blocked_and_database_still_fails_over(added, tasks, status,
     assert world.where("db") == [node]
     findings = published_by(reporter_of(world, SimpleNamespace(token=None, node="n1"))).findings
     assert [cause in finding.text for finding in findings if finding.code == "resource-blocked"] == [True]
+    assert stranded_without(world.cluster.cib(ruled=False), world.cluster.configuration, node, int(world.time)) == {}
 
     world.lose(node)
     assert len(run_broken(world, tasks, 5, status)) == 1
