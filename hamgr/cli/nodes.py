@@ -75,7 +75,7 @@ def get(ctx: click.Context, /, node: str, name: str, output: str) -> int:
 def set_(ctx: click.Context, /, node: str, name: str, value: str, lasting: bool, **how: Any) -> int:
     """Set an attribute of a node, until the node leaves the cluster."""
     said = f"{node}: {name}={value}; undo: hamgr attribute unset {node} {name}{' --lasting' if lasting else ''}"
-    return carry_out(ctx, SetAttribute(node, name, value, lasting), lambda _: said, **how)
+    return carry_out(ctx, SetAttribute(node, name, value, lasting), lambda _: escape_controls(said), **how)
 
 
 @attribute.command()

@@ -44,3 +44,8 @@ def test_attribute_get_escapes_text_and_keeps_json_exact(monkeypatch):
     monkeypatch.setattr(nodes, "read_live", lambda _: Mock(attributes=lambda _: {"note": (RAW, "set")}))
     assert CliRunner().invoke(nodes.get, ["n1", "note"]).output == ESCAPED + "\n"
     assert json.loads(CliRunner().invoke(nodes.get, ["n1", "note", "-o", "json"]).output)["note"]["value"] == RAW
+
+
+def test_attribute_set_escapes_its_confirmation(monkeypatch):
+    monkeypatch.setattr(nodes, "carry_out", lambda _ctx, _request, render, **_: render(None))
+    assert ESCAPED in nodes.set_.main(["n1", "note", RAW], standalone_mode=False)
