@@ -12,6 +12,7 @@ from hamgr.cluster.claims import Claim, listed, shared_claims
 from hamgr.cluster.pod_specs import Source
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
+    ANNOTATION_REJECTED,
     LABEL_CLUSTER,
     LABEL_RESOURCE,
     Obj,
@@ -249,6 +250,11 @@ def changed_templates(
             f"the template of {source[1]} has changed since {name} was started{_other_image(pod, workload)}: it takes "
             f"effect with `hamgr restart {labels_of(pod)[LABEL_RESOURCE]}` or a planned move, not in a failover"
         )
+        if annotations_of(pod).get(ANNOTATION_REJECTED) == lent_template(workload):
+            text = (
+                f"the new template of {source[1]} failed to start, so {name} runs the previous one: see "
+                "`hamgr events`, and correct the template before the next restart or move"
+            )
         yield Finding("template-changed", text, resource=name, node=node_of(pod))
 
 

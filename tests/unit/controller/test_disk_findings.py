@@ -165,6 +165,10 @@ def test_a_template_that_has_changed_since_the_start_is_told() -> None:
     pod["metadata"]["labels"]["hamgr.io/instance"] = "1"
     (found,) = changed_templates([pod], {"db:1": source}, {source: workload("db:2")}, "c")
     assert found.text.endswith("`hamgr restart db` or a planned move, not in a failover")
+    pod["metadata"]["annotations"]["hamgr.io/rejected"] = lent_template(workload("db:2"))
+    for image, expected in (("db:2", "failed to start"), ("db:3", "takes effect")):
+        (found,) = changed_templates([pod], {"db:1": source}, {source: workload(image)}, "c")
+        assert expected in found.text
 
 
 def cib(resources: str) -> Cib:
