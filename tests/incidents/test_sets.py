@@ -208,8 +208,10 @@ def _all_hosts(stage: SetCluster) -> None:
 def _stalled_switchover(stage: SetCluster) -> None:
     dump = _dump(stage)
     try:
-        with pytest.raises(NotInTime, match="switchover"):
-            stage.order("switchover", "mariadb-set", "--timeout", "3")
+        with pytest.raises(NotInTime, match=r"a lock.*Nothing was changed"):
+            stage.order("switchover", "mariadb-set")
+        with pytest.raises(NotInTime, match="was not promoted"):  # --accept-loss skips that check
+            stage.order("switchover", "mariadb-set", "--timeout", "15", "--accept-loss", "--yes")
         assert stage.query("SELECT @@read_only") == [(0,)], "it is not undone when the command has given up"
     finally:
         dump.close()
