@@ -371,7 +371,7 @@ def _locked_out(stage: SetCluster, name: str, *, crash: bool) -> None:
         stage.wait(lambda: any(each.code == "refused" for each in stage.events()[began:]), 30, "a promotion to wait")
         stage.later(10, lambda: stage.sandbox.start(node))
     else:
-        with pytest.raises(Exception, match="cannot look after"):
+        with pytest.raises(Exception, match=f"Secret default/{name}.*Nothing was changed"):
             stage.order("standby", node)
         stage.order("refresh", "mariadb-set")
     time.sleep(5)
