@@ -21,6 +21,7 @@ from hamgr.cli.status import fetch
 from hamgr.store.store import Store
 
 DIAGNOSIS_S = 90.0
+_FAILED = "At least one resource cannot fail over: see FAIL above."
 
 
 def render_diagnosis(diagnosis: Diagnosis) -> str:
@@ -36,7 +37,7 @@ def _check_state(store: Store, known: Diagnosis) -> CheckResult:
     """Return the status's findings that the checks of the setup have not made."""
     status, codes = fetch(store)[0], {finding.code for finding in known.findings} | {"no-configuration"}
     found = [replace(one, severity=CRITICAL) if one.code in BLOCKS_FAILOVER else one for one in status.findings]
-    if unmanaged := [leaf.id for leaf in status.leaves() if leaf.maintenance or not leaf.managed]:
+    if unmanaged := [leaf.id for leaf in status.leaves() if leaf.maintenance or not (leaf.managed or leaf.blocked)]:
         text = f"hamgr may not move {some_of(unmanaged)}. Run `hamgr manage` or `hamgr maintenance off`"
         found.append(Finding("resource-unmanaged", text, CRITICAL))
     return CheckResult("current state", tuple(finding for finding in found if finding.code not in codes))
@@ -58,7 +59,7 @@ def doctor(ctx: click.Context, file: Path | None, output: str) -> int:
         click.echo(as_document({"passed": diagnosis.passed, **to_value(diagnosis)}, output))
     else:
         click.echo(render_diagnosis(diagnosis))
-        click.echo(f"\n{'No check found an obstacle to a failover.' if diagnosis.passed else 'A failover would fail.'}")
+        click.echo("\nNo check found an obstacle to a failover." if diagnosis.passed else f"\n{_FAILED}")
         if is_empty:
             click.echo("No workload is protected yet. To check one: hamgr adopt deployment/NAME --dry-run")
     return Exit.OK if diagnosis.passed else Exit.ERROR

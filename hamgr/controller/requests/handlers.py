@@ -393,6 +393,8 @@ class RequestHandlers:
             known = {entry.id for entry in state.resources} if order.everything else failed
             for resource in sorted(known | history.fail_counts(state).keys()):
                 if not order.resource or wanted & {resource, base_of(resource)}:
+                    if order.resource:
+                        self._start_records.abandon(node, resource)
                     self._start_records.forget(node, resource)
                     cleaned.append(f"{resource} on {node}")
         if not (order.resource or order.node):

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
+from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.state import ClusterState
 from hamgr.controller.state.cluster import Cluster
 from hamgr.controller.transition.last_start import completed, is_findable
 from hamgr.executor.registry import Registry
+from hamgr.planner.placement.containment import find_failures
 
 
 class StartRecords:
@@ -27,6 +29,16 @@ class StartRecords:
         """While the configuration is the one that it was started by: have on record with what each instance was."""
         for node in self._cluster_state.memberships:
             self._cluster_state.update(node, lambda state: completed(self._cluster.configured, state, self._agents))
+
+    def abandon(self, node: str, resource: str) -> None:
+        """Drop a failed instance of a former definition that holds nothing. Its stop uses that definition, so no
+        correction of the cluster file could make it succeed."""
+        state = self._cluster_state.state(node)
+        for entry, _ in find_failures(state):
+            held = holdings_of(entry.started)
+            holds = entry.started is None or held.exclusive or held.has_pod or held.outlives_disks
+            if entry.id == resource and not (holds or self.is_findable(entry) or history.is_being_stopped(entry)):
+                self._cluster_state.set_state(history.forget_resource(state, resource))
 
     def forget(self, node: str, resource: str) -> None:
         """Do not believe what is on record of a resource any more; its failures are forgotten with it. Of one that

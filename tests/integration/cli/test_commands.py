@@ -130,7 +130,7 @@ def test_status_is_what_the_leader_published(store, leadership, capsys):
     assert main(["status"]) == 0
     assert "though hamgrd runs on n1. One of them leads within seconds, unless" in capsys.readouterr().out
     assert main(["status", "-s"]) == 2
-    assert capsys.readouterr().out.startswith("CLUSTER CRIT: nobody leads")
+    assert capsys.readouterr().out.startswith("CLUSTER CRIT: there is no leader")
     assert main(["status", "--output", "json"]) == 0
     shown = json.loads(capsys.readouterr().out)
     assert (shown["verdict"], shown["findings"][0]["code"]) == ("CRIT", "no-leader")

@@ -154,7 +154,7 @@ def test_who_cannot_read_the_cluster_file_leaves_the_lead_to_others_and_says_so_
 
 
 def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A daemon on a node without instances had better lead, but this one does not: it is frozen, say."""
+    """A daemon on a node without instances runs fewer resources, but this one does not: it is frozen, say."""
     monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
     monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
     store.transact(puts={"members/n2": {"node": "n2"}})
@@ -162,7 +162,7 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
 
     def offers() -> int:
         told = [event["text"] for _, event in read_events(store) if event["code"] == "handing_over"]
-        return sum("had better lead" in text for text in told)
+        return sum("runs fewer resources" in text for text in told)
 
     wait_until(lambda: offers() == 1 and not running.leads)
     wait_until(lambda: running.leads)

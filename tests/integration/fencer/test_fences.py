@@ -578,7 +578,7 @@ def test_plan_names_everything_and_changes_nothing(world: World, make_fencer: Ca
     assert volume.unfit is None
     assert f"delete pod default/db-n1 (UID {uid}) by force" in volume.steps
     assert any("VolumeAttachment csi-" in step for step in volume.steps)
-    assert "operator's word" in manual.proves
+    assert "operator's confirmation" in manual.proves
     assert world.pods() == ["db-n1"]
 
 

@@ -7,6 +7,7 @@ import pytest
 from fixtures.leader_world import FILE, POWER_FENCING, ModelEtcd, ModelLeadership, World, published_by, reporter_of
 
 from hamgr.controller.fencing.guard import FenceGuard
+from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.status.outlook import stranded_without
 from hamgr.executor.ocf import ExecStatus
 from hamgr.fencer.history import surplus
@@ -108,3 +109,15 @@ def test_repeated_events_do_not_flush_the_log():
     assert len(texts) == 50
     assert texts[:2] == ["transition 1: node n1 is lost", "transition 1 complete after 0.1 s"]
     assert texts[-1] == "transition 99 complete after 0.99 s"
+
+
+@pytest.mark.parametrize(("added", "is_forgotten"), [(DISKLESS, True), (DISK, False)])
+def test_cleanup_forgets_a_removed_resource_that_cannot_stop_unless_it_holds_something(added, is_forgotten):
+    world, _ = World.serving()
+    for text in (FILE + added, FILE):
+        world.apply(text)
+        run_broken(world, ("monitor", "stop"), 3)
+    request = SimpleNamespace(kind="cleanup", version=1, body={"resource": "other"}, by="root")
+    RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
+    recorded = {entry.id for state in world.cluster.cib().node_states for entry in state.resources}
+    assert ("other" not in recorded) == is_forgotten

@@ -128,7 +128,7 @@ def test_a_volume_that_allows_more_writers_than_its_claim_is_named(asked: str, m
     volume = pv()
     volume["spec"]["accessModes"] = ["ReadWriteOnce", f"ReadWrite{more}"]
     found = multi_attach_disks({DATA: (pvc() | {"spec": {"accessModes": [f"ReadWrite{asked}"]}}, volume)})
-    assert ["no standby is parked" in each.text for each in found] == [True] * told
+    assert ["no pod is parked" in each.text for each in found] == [True] * told
 
 
 def test_the_reclaim_policy_that_deletes_is_named() -> None:
