@@ -142,7 +142,7 @@ def test_a_report_has_all_that_is_on_record_but_no_secret(live, tmp_path):
     assert [name for name, content in files.items() if any(planted in content for planted in PLANTED)] == []
     last = yaml.safe_load(files[max(name for name in files if name.startswith("config/revision"))])
     assert last["fencing"]["devices"][0]["params"] == {"password": "***"}
-    assert any("ordered: attribute" in content for name, content in files.items() if name.startswith("logs/"))
+    assert any("requested: attribute" in content for name, content in files.items() if name.startswith("logs/"))
     assert "Full List of Resources" in files["status.txt"]
     assert json.loads(files["records.json"])["leader"]
 
