@@ -81,7 +81,7 @@ def parse_template(text: str) -> Obj:
     if not isinstance(parsed, dict):
         raise TemplateError("the template is not a mapping")
     template = {"spec": parsed} if "containers" in parsed else parsed
-    return _checked(template, "the template")
+    return check_template(template, "the template")
 
 
 @lru_cache(maxsize=1024)
@@ -161,7 +161,7 @@ def workload_template(
     if left:
         told = f"{name} is scaled to 0, but {left} of its pods still exist: wait until they are gone"
         raise TemplateNotThere(told)
-    template = _checked(copy.deepcopy(spec.get("template") or {}), f"the template of {name}")
+    template = check_template(copy.deepcopy(spec.get("template") or {}), f"the template of {name}")
     if is_adopted(workload):
         _repel_own_pods(template["spec"], spec.get("selector") or {})
     return _as_pod_of_set(template, workload, number, identity=identity) if kind is STATEFUL_SET else template
@@ -205,8 +205,8 @@ def _tell_identity(spec: Obj, pod: str) -> None:
                 variable["value"] = told[path]
 
 
-def _checked(template: Obj, what: str) -> Obj:
-    spec = template.get("spec")
+def check_template(template: Obj, what: str) -> Obj:
+    spec = template.get("spec") if isinstance(template, dict) else None
     if not isinstance(spec, dict) or not isinstance(spec.get("containers"), list) or not spec["containers"]:
         raise TemplateError(f"{what} has no spec.containers")
     for container in spec["containers"]:

@@ -8,6 +8,7 @@ from typing import Any
 
 from hamgr.kube.objects import ANNOTATION_LENT, Obj, fingerprint
 from hamgr.kube.volumes import claims_of, written_claims, written_sources
+from hamgr_agents.pod_template import TemplateError, check_template
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,10 +45,16 @@ def identify(template: Obj) -> str:
 
 
 def read_history(value: Mapping[str, Any], source: str) -> TemplateHistory:
-    """Return the stored history, or an empty one if it belongs to another source."""
-    if value.get("source") != source:
-        return TemplateHistory(source)
-    return TemplateHistory(**{each.name: value[each.name] for each in fields(TemplateHistory) if each.name in value})
+    """Return the stored history, or an empty one if it is malformed or belongs to another source."""
+    empty = TemplateHistory(source)
+    known = {each.name: value[each.name] for each in fields(TemplateHistory) if each.name in value}
+    served = known.pop("served", None)
+    if value.get("source") != source or any(type(known[name]) is not type(getattr(empty, name)) for name in known):
+        return empty
+    try:
+        return TemplateHistory(**known, served=None if served is None else check_template(served, source))
+    except TemplateError:
+        return empty
 
 
 def changed_images(served: Obj, new: Obj) -> set[str]:
