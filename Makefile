@@ -10,7 +10,7 @@ unexport PYTHONDONTWRITEBYTECODE
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
-REAL_TESTS = tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
+REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
 .PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
 

@@ -7,7 +7,7 @@ cluster: main
 namespaces: [default]
 
 image:
-  # Build it from the Containerfile and push it to a registry that your nodes reach.
+  # Build it with `make image` or the Containerfile, and push it to a registry that your nodes reach.
   repository: hamgr
   tag: ""            # default: the chart's appVersion
   pullPolicy: IfNotPresent

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -25,11 +25,11 @@ spec:
       labels:
         app.kubernetes.io/name: hamgr
         app.kubernetes.io/instance: hamgr
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: 26df237599681e2681f1495f578744dedbc1027cd647ca7d022dd63ccfdf50c9
+        checksum/settings: bf98f2cd74d5a0aae1ca6b14e9206fbeb2f9a909d5ce3def2d12782ea8670378
     spec:
       serviceAccountName: hamgrd
       priorityClassName: system-node-critical
@@ -49,7 +49,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "hamgr:0.1.0"
+          image: "hamgr:0.2.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: HAMGR_NODE
@@ -111,7 +111,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   scopeSelector:
@@ -319,7 +319,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
 data:
   hamgrd.yaml: |

@@ -3,46 +3,22 @@
 import json
 
 import pytest
-from fixtures.real_cluster import CLUSTER_FILE, RealCluster
+from fixtures.real_cluster import CLUSTER_FILE, SYSTEM, ChartCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import EXAMPLES
 from hamgr_sandbox.real.control import HAMGRD_USER
-from hamgr_sandbox.real.tools import CHECKOUT, run_client
-
-from hamgr.kube.pods import is_ready
 
 pytestmark = pytest.mark.timeout(900)
 
-SYSTEM = "--namespace=hamgr-system"
-SYSTEM_PODS = "/api/v1/namespaces/hamgr-system/pods"
 AS_HAMGRD = f"--as={HAMGRD_USER}"
 CONTAINER = {"name": "main", "image": "busybox"}
 LABELS = {"hamgr.io/cluster": "sandbox", "hamgr.io/resource": "other"}
 
 
-class ChartCluster(RealCluster):
-    def install(self, *arguments):
-        chart, values = str(CHECKOUT / "config/chart"), f"--values={CHECKOUT / 'sandbox/chart-values.yaml'}"
-        run_client("helm", self.sandbox.kubeconfig, "upgrade", "--install", SYSTEM, "hamgr", chart, values, *arguments)
-
-    def ready_pods(self):
-        return {pod["metadata"]["uid"] for pod in self.request("get", SYSTEM_PODS)["items"] if is_ready(pod)}
-
-    def run_hamgr(self, *arguments, stdin=""):
-        return self.kubectl("exec", "-i", SYSTEM, "daemonset/hamgr", "--", "hamgr", *arguments, stdin=stdin)
-
-    def has_parked_pod(self):
-        try:
-            return "- parked on" in self.run_hamgr("status")
-        except SandboxError:  # there is no leader yet
-            return False
-
-
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    made = ChartCluster(tmp_path_factory.mktemp("helm") / "sandbox", hamgr=False)
-    made.password = "change-me"
+    made = ChartCluster(tmp_path_factory.mktemp("helm") / "sandbox")
     try:
         made.sandbox.up()
         made.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=baseline")
@@ -115,3 +91,15 @@ def test_a_client_of_kube_proxy_loses_no_row_when_a_host_with_an_etcd_member_cra
         cluster.sandbox.crash(host)
         cluster.until(lambda: cluster.serving_node() not in (None, host))
     assert cluster.lost_rows(writer) == set()
+    cluster.sandbox.start(host)
+
+
+@pytest.mark.long
+def test_uninstall_gives_the_database_back_to_its_deployment(cluster):
+    cluster.until(cluster.has_parked_pod)
+    cluster.kubectl("delete", "configmap", "hamgr-claims")
+    with cluster.writing() as writer:
+        cluster.uninstall()
+    assert cluster.lost_rows(writer) == set()
+    assert [pod["metadata"]["ownerReferences"][0]["kind"] for pod in cluster.pods()] == ["ReplicaSet"]
+    assert cluster.find_hamgr_marks() == []

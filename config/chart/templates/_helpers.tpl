@@ -53,3 +53,17 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- define "hamgr.settingsVolume" -}}
+- name: settings
+  projected:
+    defaultMode: 0440
+    sources:
+      - configMap: {name: {{ .Release.Name }}}
+      - secret:
+          name: {{ include "hamgr.etcdSecret" . }}
+          items:
+            - {key: ca.crt, path: etcd/ca.crt}
+            - {key: tls.crt, path: etcd/tls.crt}
+            - {key: tls.key, path: etcd/tls.key}
+{{- end }}

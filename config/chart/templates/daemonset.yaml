@@ -84,17 +84,7 @@ spec:
             - {name: boot-id, mountPath: /node/boot_id, readOnly: true}
             {{- end }}
       volumes:
-        - name: settings
-          projected:
-            defaultMode: 0440
-            sources:
-              - configMap: {name: {{ .Release.Name }}}
-              - secret:
-                  name: {{ include "hamgr.etcdSecret" . }}
-                  items:
-                    - {key: ca.crt, path: etcd/ca.crt}
-                    - {key: tls.crt, path: etcd/tls.crt}
-                    - {key: tls.key, path: etcd/tls.key}
+        {{- include "hamgr.settingsVolume" . | nindent 8 }}
         - name: kubelet
           hostPath: {path: /var/lib/kubelet, type: Directory}
         - name: tmp

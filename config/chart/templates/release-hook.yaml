@@ -1,0 +1,83 @@
+{{- /*
+Gives all workloads back to Kubernetes before `helm uninstall` removes hamgr. The lookup finds nothing under
+`helm template`: applied as a plain manifest, this Job would release everything at once.
+*/}}
+{{- if lookup "v1" "Namespace" "" "kube-system" }}
+{{- $name := printf "%s-release" .Release.Name }}
+{{- $hook := dict "helm.sh/hook" "pre-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+{{- range .Values.namespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ . }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+rules:
+  - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, patch]}
+  - {apiGroups: [apps], resources: [replicasets], verbs: [list, delete]}
+  - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
+  - {apiGroups: [""], resources: [services], verbs: [list, patch]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  namespace: {{ . }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.Release.Namespace }}}
+{{- end }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+    helm.sh/hook-weight: "1"
+spec:
+  backoffLimit: 0
+  template:
+    spec:
+      serviceAccountName: {{ $name }}
+      restartPolicy: Never
+      # The same way to etcd as hamgrd has.
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Not hamgrd's, which also tolerate nodes that are down.
+      tolerations: {{ toJson (.Values.etcd.tolerations | default list) }}
+      containers:
+        - name: release
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [hamgr, release, --all, --yes]
+          env:
+            - {name: HAMGR_CONFIG, value: /etc/hamgr/hamgrd.yaml}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: settings, mountPath: /etc/hamgr, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        {{- include "hamgr.settingsVolume" . | nindent 8 }}
+        - name: tmp
+          emptyDir: {medium: Memory, sizeLimit: 64Mi}
+{{- end }}

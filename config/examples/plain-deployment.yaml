@@ -1,0 +1,54 @@
+# A MariaDB as it often runs without hamgr: one replica, one disk, a load balancer. To protect it:
+#   kubectl hamgr adopt deployment/mariadb
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: mariadb-data
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: 20Gi
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mariadb
+spec:
+  replicas: 1
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app: mariadb
+  template:
+    metadata:
+      labels:
+        app: mariadb
+    spec:
+      containers:
+        - name: mariadb
+          image: mariadb-safe:10.11   # the real sandbox's image with mysqld_safe; elsewhere use mariadb:10.11
+          env:
+            - name: MYSQL_ROOT_PASSWORD
+              value: change-me
+          ports:
+            - containerPort: 3306
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/mysql
+      volumes:
+        - name: data
+          persistentVolumeClaim:
+            claimName: mariadb-data
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: mariadb
+spec:
+  type: LoadBalancer
+  selector:
+    app: mariadb
+  ports:
+    - port: 3306
