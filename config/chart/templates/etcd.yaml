@@ -19,7 +19,8 @@ data:
   {{- range $member := until (int .Values.etcd.members) }}
   {{- $names = append $names (include "hamgr.etcdHost" (merge (dict "member" $member) $)) }}
   {{- end }}
-  {{- $ca := genCA $name 3650 }}
+  {{- /* OpenSSL takes a certificate with the name of its authority for self-signed. */}}
+  {{- $ca := genCA (printf "%s-ca" $name) 3650 }}
   {{- $cert := genSignedCert $name (list "127.0.0.1") $names 3650 $ca }}
   ca.crt: {{ $ca.Cert | b64enc }}
   tls.crt: {{ $cert.Cert | b64enc }}
