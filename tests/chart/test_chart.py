@@ -5,8 +5,13 @@ from __future__ import annotations
 import base64
 import functools
 import json
+import re
+import shutil
+import socket
+import ssl
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -14,6 +19,7 @@ import yaml
 from fixtures.ports import free_port
 from fixtures.waiting import wait_until
 
+from hamgr.cli.relay import _connect
 from hamgr.daemon.settings import load_settings
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
@@ -237,3 +243,30 @@ def answers(store):
     except StoreError:
         return False
     return True
+
+
+@pytest.mark.parametrize("authority", ['(printf "%s-ca" $name)', "$name"], ids=["now", "kept from chart 0.1.0"])
+def test_the_relay_accepts_etcds_certificate(authority, tmp_path):
+    chart = shutil.copytree(CONFIG / "chart", tmp_path / "chart")
+    template = chart / "templates/etcd.yaml"
+    template.write_text(re.sub(r"genCA .* 3650", f"genCA {authority} 3650", template.read_text()))
+    text = helm.Chart.load(chart).render(THREE, name="hamgr", namespace="hamgr-system")["hamgr/templates/etcd.yaml"]
+    for name, data in next(yaml.safe_load_all(text))["data"].items():
+        (tmp_path / name).write_bytes(base64.b64decode(data))
+    files = {"ca": tmp_path / "ca.crt", "cert": tmp_path / "tls.crt", "key": tmp_path / "tls.key"}
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files["cert"], files["key"])
+    listener = socket.create_server(("127.0.0.1", 0))
+    listener.settimeout(30)
+
+    def accept():
+        try:
+            return server.accept()
+        except OSError:  # the client broke off its first handshake
+            return server.accept()
+
+    with context.wrap_socket(listener, server_side=True) as server, ThreadPoolExecutor(1) as pool:
+        accepted = pool.submit(accept)
+        config = StoreConfig((f"https://127.0.0.1:{server.getsockname()[1]}",), "main", **files)
+        with _connect(config) as client, accepted.result()[0]:
+            assert client.getpeercert()
