@@ -38,7 +38,7 @@ settings: {}
 #  times: {member-ttl: 5s}
 
 # hamgrd is in the group root, so that it can enter the kubelet's directories: there it sees disks that are full or read-only, and
-# what a reboot has left. It could also read what other pods on its node have mounted, Secrets too (docs/operations.md).
+# what a reboot has left. It could also read what other pods on its node have mounted, Secrets too (docs/security.md).
 lookAtDisks: true
 
 # For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): hamgrd gets that file of its node, and says so if it needs it.

@@ -15,6 +15,7 @@ from hamgr.api.status import some_of
 from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    CONFIG_MAP,
     FINALIZER,
     LABEL_CLUSTER,
     POD,
@@ -37,6 +38,7 @@ from hamgr.kube.workloads import has_gate, is_adopted
 from hamgr.store.errors import StoreUnavailable
 
 _REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
+_RESERVED_CLAIMS = "hamgr-claims"
 _POLL_S = 0.3
 
 
@@ -83,6 +85,16 @@ class Handover:
         if missing := find_missing(self.kube, rights):
             text = f"your Kubernetes user may not {some_of(list(map(str, missing)))}: use another $KUBECONFIG"
             raise Forbidden(403, "Forbidden", text)
+
+    def require_unreserved_claims(self) -> None:
+        """config/admission-claims.yaml would refuse the workload's own pod."""
+        with suppress(NotFound, Forbidden):
+            listed = self.kube.get(CONFIG_MAP.path(_RESERVED_CLAIMS, self.workload.namespace)).get("data") or {}
+            if reserved := [claim for claim in self.workload.claims if claim in listed]:
+                raise AdoptionError(
+                    f"{self.workload} could not run without hamgr: remove {some_of(reserved)} from ConfigMap "
+                    f"{self.workload.namespace}/{_RESERVED_CLAIMS} first"
+                )
 
     def stop_own_pod(self) -> None:
         self.workload.make_patch(lent=True).apply(self.kube)

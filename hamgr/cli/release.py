@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from contextlib import suppress
+
 import click
 
 from hamgr.adoption.handover import Handover
@@ -24,11 +27,14 @@ from hamgr.cluster.pod_specs import Source, source_of
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.entries import remove_entries
 from hamgr.kube.connection import find_namespace
+from hamgr.kube.errors import NotFound
+from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     SERVICE,
     name_of,
 )
 from hamgr.kube.workloads import is_adopted
+from hamgr.store import revisions
 from hamgr.store.store import Store
 
 
@@ -57,6 +63,7 @@ class Release:
         """Refuse if hamgr would not stop its pod, or Kubernetes could not start the workload's."""
         handover, workload = self._handover, self._handover.workload
         handover.require_rights()
+        handover.require_unreserved_claims()
         for patch in (*self._patches, workload.make_patch(lent=False)):
             patch.apply(handover.kube, dryRun="All")
         if workload.spec.get("paused"):
@@ -81,7 +88,8 @@ class Release:
         for patch in self._patches:  # first, because only the cluster file may name these Services
             patch.apply(handover.kube)
         if self.ids:
-            write(self._store, self._revision, self._after, f"release {handover.workload}")
+            origin = f"release {handover.workload} -n {handover.workload.namespace}"
+            write(self._store, self._revision, self._after, origin)
         if self._revision is not None:
             handover.wait(self._find_pending)
         handover.await_hamgr_gone()
@@ -101,7 +109,7 @@ class Release:
         return ""
 
 
-def _list_lenders(store: Store) -> list[Source]:
+def _list_lenders(store: Store, kube: Kube) -> list[Source]:
     """Raises AdoptionError if a resource has no workload to go back to."""
     applications = [one for one in primitives(read_configuration(store)[2].to_cib()) if holdings_of(one).has_pod]
     if bare := [one.id for one in applications if source_of(one) is None]:
@@ -109,7 +117,13 @@ def _list_lenders(store: Store) -> list[Source]:
             f"cannot release {some_of(bare)}: there is no Deployment or StatefulSet to take over. Remove that from "
             "the cluster file first"
         )
-    return sorted(set(filter(None, map(source_of, applications))))
+    sources = set(filter(None, map(source_of, applications)))
+    for revision in revisions.history(store):  # an interrupted release has left the cluster file already
+        if found := re.fullmatch(r"release (\S+) -n (\S+)", revision.file):
+            with suppress(NotFound):
+                if is_adopted(Workload.read(kube, found[1], found[2]).obj):
+                    sources.add((found[2], found[1]))
+    return sorted(sources)
 
 
 @click.command()
@@ -124,7 +138,7 @@ def release(
     if bool(workload) == everything:
         ctx.fail("name one workload, such as deployment/mariadb, or give --all")
     with connect(target(ctx)) as (store, kube):
-        sources = _list_lenders(store) if everything else [(namespace or find_namespace(kube.config), workload)]
+        sources = _list_lenders(store, kube) if everything else [(namespace or find_namespace(kube.config), workload)]
         handovers = [Handover(kube, Workload.read(kube, name, where), click.echo, timeout) for where, name in sources]
         for handover in handovers:
             planned, lent = Release(store, handover), handover.workload

@@ -7,7 +7,7 @@ import pytest
 import yaml
 from fixtures.plain_workload import Shop
 
-from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET
+from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, STATEFUL_SET
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(400)]
 
@@ -42,6 +42,11 @@ def test_an_adopted_workload_fails_over_and_is_released_unchanged(shop, live):
         finally:
             live.sandbox.start(host)
         live.await_whole()
+        reserved = {"metadata": {"name": "hamgr-claims"}, "data": {"data-shop-0": ""}}
+        live.request("post", CONFIG_MAP.collection("default"), reserved)
+        refused = live.hamgr("release", shop.name, "--yes")
+        live.request("delete", CONFIG_MAP.path("hamgr-claims", "default"))
+        assert "remove data-shop-0 from ConfigMap" in refused.stderr
         shop.run("release", shop.name, "--yes")
     live.wait(lambda: len(shop.pods()) == 1)
     assert shop.read_state() == before
