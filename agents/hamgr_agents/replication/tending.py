@@ -70,6 +70,9 @@ _SILENT_S = 1.5
 _LAGS_S = 5.0
 """For how long a lag counts after it was seen: a replica that is catching up says 0 whenever it has applied all that
 it has received so far."""
+_DUMP_S = 30.0
+"""How long a dump gets to finish the schema mysql. Rewriting gtid_slave_pos adds rows to InnoDB's statistics tables,
+which would collide with the rows that the dump inserts there next."""
 _SURE_S = 5.0
 """For how long a replica is told the same, following anew each second, before that is believed."""
 
@@ -437,7 +440,7 @@ def tend_replica(group: Group, since: Since) -> State:
     if not master.read_only and (
         seen.receives_in_silence()
         or not _follows(group, record, seen.replication)
-        or _needs_position_repair(group, seen)
+        or _needs_position_repair(group, seen, since)
     ):
         try:
             with writing(group.locate(group.me), group.admit, TURN_S) as session:
@@ -451,7 +454,7 @@ def tend_replica(group: Group, since: Since) -> State:
     return _state(group, record, seen, since, "")
 
 
-def _needs_position_repair(group: Group, seen: Seen) -> bool:
+def _needs_position_repair(group: Group, seen: Seen, since: Since) -> bool:
     """Return whether a dump or a DBA has changed this replica's position. Following anew repairs that."""
     now = seen.replication
     if now is None or not seen.is_member:
@@ -459,7 +462,8 @@ def _needs_position_repair(group: Group, seen: Seen) -> bool:
     if not now.sql:
         return bool(seen.jumped) or now.refused or "gtid_slave_pos" in now.trouble
     with group.session(group.me) as session:
-        return is_stored_position_wrong(session, seen)
+        is_wrong = is_stored_position_wrong(session, seen)
+    return since(f"{group.names[group.me]} has a wrong stored position", is_wrong) > _DUMP_S
 
 
 def _excluded(group: Group, cause: Cause, seen: Seen, master: Seen) -> State:
