@@ -16,6 +16,7 @@ from hamgr_sandbox.real.tools import CHECKOUT, find_program, run_client
 
 REGISTRY_PORT = 5099
 HAMGRD_USER = "system:serviceaccount:hamgr-system:hamgrd"
+_ACCOUNTS_KEY = "accounts.key"
 _COMPONENTS = ("kube-controller-manager", "kube-scheduler", "kube-proxy")
 _AUDIT_POLICY = {
     "apiVersion": "audit.k8s.io/v1",
@@ -67,6 +68,7 @@ def prepare_services(layout: Layout, record: Record, logs: Path) -> list[Service
             f"--kubeconfig={component_kubeconfig(layout, 'kube-controller-manager')}",
             "--secure-port=0",
             "--use-service-account-credentials",
+            f"--service-account-private-key-file={layout.tls / _ACCOUNTS_KEY}",
             f"--root-ca-file={tls.authority}",
             f"--flex-volume-plugin-dir={home / 'flex-volumes'}",
             *record.options.controllers_args,
@@ -91,7 +93,7 @@ def prepare_services(layout: Layout, record: Record, logs: Path) -> list[Service
 
 
 def _prepare_api_server(layout: Layout, record: Record, etcd: EtcdMember) -> list[str]:
-    tls, key, policy = CertificateFiles(layout.tls), layout.tls / "accounts.key", layout.control / "audit-policy.json"
+    tls, key, policy = CertificateFiles(layout.tls), layout.tls / _ACCOUNTS_KEY, layout.control / "audit-policy.json"
     key.write_bytes(trustme.CA().private_key_pem.bytes())
     policy.write_text(json.dumps(_AUDIT_POLICY))
     return [
