@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from hamgr.api.status import BLOCKS_FAILOVER, REPLICA, ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
+from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
 from hamgr.executor.replicas import ReplicaStatus
@@ -26,12 +27,13 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
             own = [address for address, p in services if (p.get("resource"), p.get("role", "promoted")) == wanted]
             there = attributes.get(leaf.nodes[0], {}) if leaf.nodes else {}
             lag = ReplicaStatus.from_attributes(leaf.id, there).text or "in sync"
+            lost = is_lost(leaf, status.nodes)
             yield {
                 "instance": leaf.id,
-                "role": "FAILED" if leaf.failed else leaf.pending or leaf.role,
+                "role": "UNCLEAN" if lost else "FAILED" if leaf.failed else leaf.pending or leaf.role,
                 "node": ", ".join(leaf.nodes),
                 "address": ", ".join(own) if leaf.nodes else "",
-                "lag": lag if is_replica and leaf.purpose == REPLICA else "",
+                "lag": lag if is_replica and leaf.purpose == REPLICA and not lost else "",
                 "failover": _judge_failover(status, top, leaf, there) if leaf.nodes else "",
             }
 
@@ -43,6 +45,8 @@ def _judge_failover(status: StatusDoc, top: ResourceStatus, leaf: ResourceStatus
     codes = [finding.code for finding in status.found if (finding.resource or finding.node) in subjects]
     if blocking := BLOCKS_FAILOVER.intersection(codes):
         return f"no ({min(blocking)})"
+    if is_lost(leaf, status.nodes):
+        return "waits for fencing"
     if leaf.role == UNPROMOTED:
         return "can take over" if is_in_step(leaf.id, there) else "cannot take over"
     return "yes, by moving its disk" if "master-alone" in codes else "yes"

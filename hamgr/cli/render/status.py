@@ -263,7 +263,7 @@ def _state(resource: ResourceStatus) -> str:
     return resource.pending if resource.pending in _TRANSIENT else resource.role
 
 
-def _is_lost(resource: ResourceStatus, nodes: Sequence[NodeStatus]) -> bool:
+def is_lost(resource: ResourceStatus, nodes: Sequence[NodeStatus]) -> bool:
     """Whether it is where nobody can see whether it runs, and nowhere else."""
     lost = {node.name for node in nodes if node.unclean and not node.online}
     return bool(resource.nodes) and lost.issuperset(resource.nodes)
@@ -271,7 +271,7 @@ def _is_lost(resource: ResourceStatus, nodes: Sequence[NodeStatus]) -> bool:
 
 def _flags(resource: ResourceStatus, nodes: Sequence[NodeStatus]) -> str:
     words = [
-        (_is_lost(resource, nodes), "UNCLEAN"),
+        (is_lost(resource, nodes), "UNCLEAN"),
         (resource.disabled, "disabled"),
         (resource.blocked, "blocked"),
         (resource.maintenance, "maintenance"),
@@ -324,7 +324,7 @@ def _ordinary_role(instance: ResourceStatus, nodes: Sequence[NodeStatus]) -> str
         roles = {_ordinary_role(child, nodes) for child in instance.children}
         return roles.pop() if len(roles) == 1 else ""
     plain = instance.managed and not (instance.failed or instance.blocked or instance.orphaned or instance.pending)
-    plain = plain and not _is_lost(instance, nodes)
+    plain = plain and not is_lost(instance, nodes)
     return instance.role if plain and len(instance.nodes) <= 1 and not instance.note else ""
 
 

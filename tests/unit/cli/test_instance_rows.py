@@ -1,0 +1,24 @@
+"""The rows of `hamgr list instances` agree with `hamgr status`."""
+
+import pytest
+from fixtures.leader_world import REGISTRY
+
+from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.cli.render.instances import list_instances
+from hamgr.clusterfile.load import load_yaml
+
+CLUSTER = """
+cluster: shop
+nodes: [n1, n2, n3]
+fencing: {levels: [volume]}
+resources:
+  - {id: db, agent: pod, params: {template_from: deployment/db}}
+"""
+
+
+@pytest.mark.parametrize(("lost", "expected"), [("n1", ("UNCLEAN", "waits for fencing")), ("n2", ("Started", "yes"))])
+def test_an_instance_on_a_lost_node_is_unclean(lost, expected):
+    nodes = tuple(NodeStatus(name, online=name != lost, unclean=name == lost) for name in ("n1", "n2", "n3"))
+    status = StatusDoc("shop", nodes=nodes, resources=(ResourceStatus("db", role="Started", nodes=("n1",)),))
+    (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
+    assert (row["role"], row["failover"]) == expected
