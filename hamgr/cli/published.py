@@ -43,8 +43,8 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
 
 def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
     nothing = (
-        f"no leader has published anything {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: name "
-        "hamgr's with -n; hamgrd needs the rights of config/rbac.yaml for it"
+        f"no leader has published anything {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: "
+        "check that hamgrd is ready and has the rights of config/rbac.yaml, or set --hamgr-namespace"
     )
     if cluster:
         try:

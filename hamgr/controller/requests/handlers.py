@@ -208,7 +208,7 @@ class RequestHandlers:
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
         if self._cluster.configuration is None and not isinstance(order, api.CheckDisks | api.Diagnose):
-            raise Refusal("no cluster file was applied yet: begin with `hamgr apply -f FILE`", Exit.CONFIG)
+            raise Refusal("no cluster file was applied yet: run `hamgr adopt` or `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         forced = self._replacements.require_startable(order)
         answer = self._handlers[type(order)](order, request.by)

@@ -348,7 +348,9 @@ class Reporter:
                 )
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)
         elif idle:
-            yield Finding("no-configuration", "no cluster file was applied yet: begin with `hamgr apply -f FILE`")
+            yield Finding(
+                "no-configuration", "no cluster file was applied yet: run `hamgr adopt` or `hamgr apply -f FILE`"
+            )
         for astray in self._auditor.findings:
             severity = CRITICAL if astray.critical else WARNING
             yield Finding(str(astray.kind), astray.text, severity, astray.resource, astray.node)
