@@ -40,7 +40,7 @@ test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_T
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
 test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
-	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql
+	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
 
 test-newest: ## the same with the newest Python packages that pyproject.toml allows, in an environment of their own

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     DEPLOYMENT,
@@ -63,7 +64,11 @@ class Workload:
         kind = KINDS.get(word.lower().removesuffix(".apps"))
         if kind is None or not re.fullmatch(r"[a-z0-9][a-z0-9.-]*", name):
             raise AdoptionError(f"{reference!r} is not a workload: write deployment/NAME or statefulset/NAME")
-        return cls(kind, kube.get(kind.path(name, namespace)))
+        try:
+            return cls(kind, kube.get(kind.path(name, namespace)))
+        except NotFound as error:
+            text = f"{reference} does not exist in namespace {namespace}: check the name, or add -n NAMESPACE"
+            raise NotFound(error.code, error.reason, text) from None
 
     def __str__(self) -> str:
         return f"{self.kind.name.lower()}/{self.name}"

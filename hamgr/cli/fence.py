@@ -211,9 +211,7 @@ def _conclude(record: FenceStatus) -> None:
         click.echo(fitted(escape_controls(f"proof: {record.proof}")))
     if record.left:
         click.echo(
-            escape_controls(
-                f"not released in time: {record.left} (the leader goes on with it: `hamgr status`, Warnings)"
-            )
+            escape_controls(f"not released in time: {record.left} (the leader keeps trying: `hamgr status`, Warnings)")
         )
     if record.error:
         click.echo(escape_controls(f"hamgr: the fence of {record.target} failed: {record.error}"), err=True)

@@ -238,7 +238,7 @@ def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> I
 def changed_templates(
     pods: Iterable[Obj], lenders: Mapping[str, Source], workloads: Mapping[Source, Obj], cluster: str
 ) -> Iterator[Finding]:
-    """Instances that run by a template which was changed since: nothing restarts them."""
+    """Instances that run by a template which has changed since."""
     for pod in pods:
         source = lenders.get(instance_of(pod))
         lent, workload = annotations_of(pod).get(ANNOTATION_LENT), workloads.get(source) if source else None
@@ -246,9 +246,10 @@ def changed_templates(
         if source is None or workload is None or not ours or not lent or lent == lent_template(workload):
             continue
         name = instance_of(pod)
+        by_hand = f"`hamgr restart {labels_of(pod)[LABEL_RESOURCE]}` or a planned move"
         text = (
             f"the template of {source[1]} has changed since {name} was started{_other_image(pod, workload)}: it takes "
-            f"effect with `hamgr restart {labels_of(pod)[LABEL_RESOURCE]}` or a planned move, not in a failover"
+            f"effect with {'an automatic restart' if is_adopted(workload) else by_hand}, not in a failover"
         )
         if annotations_of(pod).get(ANNOTATION_REJECTED) == lent_template(workload):
             text = (

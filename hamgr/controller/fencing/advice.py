@@ -22,7 +22,7 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
         )
     return (
         f"node {name} is lost and not proved gone: {waiting} will not start elsewhere until it is. hamgr goes on "
-        f"trying. To end it by hand: go and see that {name} is off, then `hamgr fence --confirm {name}`"
+        f"trying. To end it by hand: make sure that {name} is off, then `hamgr fence --confirm {name}`"
     )
 
 

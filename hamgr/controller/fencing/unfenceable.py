@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import is_ready, node_of
-from hamgr.kube.volumes import claims_among, claims_of, volume_of, volumes_as_used
+from hamgr.kube.volumes import claims_among, volume_of, volumes_as_used
 
 Names = Collection[tuple[str, str]]
 

@@ -50,7 +50,7 @@ class StartRules:
         seen = {name: (obj.get("spec") or {}) for name, obj in nodes.items()}
         kept_off = {name: (bool(spec.get("unschedulable")), spec.get("taints")) for name, spec in seen.items()}
         if self._kept_off is not None and kept_off != self._kept_off:
-            why = "nodes were cordoned, tainted or deleted in Kubernetes, or are not any more"
+            why = "a node was cordoned, uncordoned, tainted or deleted in Kubernetes"
             self._transitions.reschedule(why)
         self._kept_off = kept_off
         drivers = {name: drivers_of(obj) for name, obj in nodes.items()}

@@ -416,7 +416,7 @@ class Reporter:
             left = self._fences.leftover(node)
             if left and self._cluster_state.membership(node) is MembershipState.FENCED:
                 text = (
-                    f"the fence of {node} has not released everything: {left}. hamgr goes on with it; what needs that "
+                    f"the fence of {node} has not released everything: {left}. hamgr keeps trying; what needs that "
                     "disk can start elsewhere once it is done (`hamgr cleanup`, if its start has failed meanwhile)"
                 )
                 yield Finding("fence-leftover", text, node=node)

@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import MagicMock
 
 import pytest
+import structlog
 from fixtures.etcd import EtcdServer
 from fixtures.leader_world import ModelFencer
 from fixtures.waiting import wait_until
@@ -248,6 +249,10 @@ def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> 
 def test_a_status_that_cannot_be_made_does_not_cost_the_leadership(
     step: str, run: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # structlog's default renderer takes seconds to print a traceback with its locals.
+    monkeypatch.setattr(
+        "hamgr.controller.session.log", structlog.wrap_logger(None, [structlog.processors.JSONRenderer()])
+    )
     monkeypatch.setattr(f"hamgr.controller.status.{step}", lambda *_: 1 / 0)
     running = run()
     wait_until(lambda: running.leads)

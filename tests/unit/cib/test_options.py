@@ -119,6 +119,7 @@ def cloned(meta: str) -> str:
 
 
 CONTAINER = "container-attribute-target"
+CORDON = "move-on-cordon"  # read by the planner, and tested there
 SCORES = {n: {"master-B": "10"} for n in ("n1", "n2")}
 META = {
     "allow-migrate": Asked("true", TAKES_META, active=ON_N1, constraints=located("A", "n3")),
@@ -264,9 +265,7 @@ def test_every_cluster_option_changes_something(name: str) -> None:
         assert case.answer(**{name: case.value}) != case.answer()
 
 
-@pytest.mark.parametrize(
-    "name", [name for name in used(PRIMITIVE, GROUP, CLONE) if name != "container-attribute-target"]
-)
+@pytest.mark.parametrize("name", [name for name in used(PRIMITIVE, GROUP, CLONE) if name not in (CONTAINER, CORDON)])
 def test_every_meta_attribute_changes_something(name: str) -> None:
     option = options.find(options.META, name)
     assert option is not None
@@ -401,7 +400,9 @@ def test_a_cluster_options_default_is_what_holds_without_it(name: str) -> None:
         assert case.answer(**{name: default}) == case.answer(**({} if name != "fencing-enabled" else FENCING))
 
 
-@pytest.mark.parametrize("name", [*with_default(PRIMITIVE, GROUP, CLONE), *with_default(OPERATION)])
+@pytest.mark.parametrize(
+    "name", [name for name in (*with_default(PRIMITIVE, GROUP, CLONE), *with_default(OPERATION)) if name != CORDON]
+)
 def test_a_propertys_default_is_what_holds_without_it(name: str) -> None:
     if name in ("interval", "start-delay"):  # without the one there is no monitor; the other is the executor's
         return

@@ -119,7 +119,7 @@ def test_an_order_between_them_holds(order: str, first: str, then: str) -> None:
 
 
 def test_a_failed_master_is_stopped_first_though_its_stop_waits_for_one_that_could_be_put_off() -> None:
-    world = Sets.at_rest(HEAD + a_set("a", "clone-max: 3, requested: true"))
+    world = Sets.at_rest(HEAD + a_set("a", "clone-max: 3, ordered: true"))
     master, replica, _ = world.parts.peers.of("a-db")
     world.score(master.instance, master.node, "1000")
     world.settle()
