@@ -209,7 +209,7 @@ def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) ->
             text = (
                 f"claim {'/'.join(claim)} is for one writer, but its PersistentVolume {volume.pv} is "
                 f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
-                "standby is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
+                "pod is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
             )
             if (setting := explain_multi_attach(pv)) != ", ".join(access_modes(pv)):
                 text = (
