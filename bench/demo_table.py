@@ -1,4 +1,4 @@
-"""Turns build/demo.json into the table of docs/performance.md: medians, ranges, rows, and where the time went."""
+"""Turns build/demo.json into a Markdown table: medians, ranges, rows, and where the time went."""
 
 from __future__ import annotations
 

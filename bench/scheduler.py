@@ -1,6 +1,6 @@
 """The scheduler beside Pacemaker's: process time, CPU time and growth, in one run on the same inputs.
 
-Prints medians and ranges; docs/performance.md has what it printed, and on which machine. Inputs: the recorded CIBs in
+Prints medians and ranges. Inputs: the recorded CIBs in
 ../shared/pacemaker when they are there, else generated ones (tests/scheduler/differential).
 """
 

@@ -2,7 +2,7 @@
 
 Each incident says which instance is the master after it, and what the events must tell. What no incident may ever do is
 asserted of all: no acknowledged row is missing or there twice, no second master writes, and in the end each instance
-has the same rows. The outages are printed, not asserted: docs/performance.md has them.
+has the same rows. The outages are printed, not asserted.
 """
 
 from __future__ import annotations
