@@ -127,13 +127,22 @@ def test_a_gap_in_the_masters_own_numbers_excludes_nobody(pair):
     assert_failover_keeps_all_rows(pair)
 
 
-def test_a_replica_that_was_moved_by_file_and_offset_needs_a_reseed(pair):
+@pytest.mark.parametrize("receives_first", [False, True])
+def test_a_replica_that_was_moved_by_file_and_offset_needs_a_reseed(pair, receives_first):
+    """START SLAVE is a race: the I/O thread moves gtid_slave_pos, and the SQL thread's guard checks it."""
     leave_replica_behind(pair)
     master, replica = pair.databases
     file, offset, *_ = master.sql("SHOW BINLOG STATUS")[0]
-    replica.sql(f"CHANGE MASTER TO MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {offset}", "START SLAVE")
+    replica.sql(f"CHANGE MASTER TO MASTER_LOG_FILE = '{file}', MASTER_LOG_POS = {offset}")
+    if receives_first:
+        replica.sql("START SLAVE IO_THREAD")
+        wait_until(lambda: replica.sql("SELECT @@gtid_slave_pos") == [(master_position(pair),)])
+    else:
+        replica.sql("START SLAVE SQL_THREAD")
+        wait_until(lambda: "has read all relay log" in str(replica.sql("SHOW PROCESSLIST")))
+    replica.sql("START SLAVE")
     write(master, range(6, 9))
-    wait_until(lambda: 8 in replica.ids())
+    wait_until(lambda: pair.look(1).replication.broken if receives_first else 8 in replica.ids())
     assert_only_a_reseed_helps(pair, "kept out: CHANGE MASTER moved it")
 
 
