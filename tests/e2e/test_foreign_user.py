@@ -44,7 +44,7 @@ def test_the_database_waits_for_its_end_and_no_node_is_blamed(live, where):
 
 
 def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fenced(live):
-    live.apply(CLUSTER.replace("{claim: kv-data}}", "{claim: kv-data}, operations: {stop: {timeout: 4s}}}"))
+    live.apply(CLUSTER.replace("{claim: kv-data}}", "{claim: kv-data}, operations: {stop: {timeout: 14s}}}"))
     host, fences = live.host(), live.fences()
     live.request("post", _PODS, _backup(host))
     live.wait(lambda: any(each.code == "foreign-user" for each in live.status().findings))
@@ -52,9 +52,11 @@ def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fence
         done = live.hamgr(verb, host)
         assert (done.returncode, "pod default/backup" in done.stdout) == (code, True), done
     assert live.hamgr("standby", host, "--anyway").returncode == 0
-    live.wait(lambda: any(each.code == "put_off" and "backup" in each.text for each in live.events()))
     live.wait(lambda: any(each.code == "held-up" and "backup" in each.text for each in live.status().findings))
     live.wait(lambda: any(re.search("is down.*: the stop of .* held up", each.text) for each in live.status().findings))
+    # End the backup as a new attempt begins: a stop whose time runs out during the detach has failed.
+    seen = live.events()
+    live.wait(lambda: any(e.code == "put_off" and "backup" in e.text and e not in seen for e in live.events()))
     live.request("delete", f"{_PODS}/backup")
     live.wait(lambda: live.moved_from(host))
     assert (live.fences(), live.status().failed) == (fences, ())
