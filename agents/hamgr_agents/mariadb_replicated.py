@@ -13,7 +13,7 @@ from typing import ClassVar
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Capabilities, Metadata
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import CHECK_SWITCHOVER, PROMOTED, WITNESS
+from hamgr.executor.sets import CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
 from hamgr.kube.objects import Obj
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS
@@ -89,5 +89,10 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
         return super().serves(ctx) if role_of(ctx) == PROMOTED else ActionResult(Ocf.NOT_RUNNING, "it takes no writes")
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
-        """Also ``witness`` and ``check-switchover``."""
-        return {**super().other_actions(), WITNESS: self.witness, CHECK_SWITCHOVER: self.check_switchover}
+        """Also ``witness``, ``isolate`` and ``check-switchover``."""
+        return {
+            **super().other_actions(),
+            WITNESS: self.witness,
+            ISOLATE: self.isolate,
+            CHECK_SWITCHOVER: self.check_switchover,
+        }

@@ -17,6 +17,7 @@ resources:
           params:
             template_from: statefulset/mariadb     # scaled to 0: hamgr runs its pods
             replica_secret: mariadb-replica
+            promote_after: replication-proof       # do not wait for the old master's disk to detach
   - {id: writes, agent: service, params: {service: mariadb-rw, resource: mariadb}}
   - {id: reads, agent: service, params: {service: mariadb-ro, resource: mariadb, role: unpromoted}}
 

@@ -41,6 +41,16 @@ class KeepPrimary:
 
 
 @dataclass(frozen=True, slots=True)
+class PassFence:
+    """Do not order an instance's actions after the fence of this node. Its start still waits, unless `may_start`."""
+
+    resource: str
+    node: str
+    may_start: bool
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
 class SuspendConstraint:
     """Ignore the constraint with this id, for the sake of `resource`."""
 
@@ -62,4 +72,6 @@ class SpreadReplicas:
     reason: str
 
 
-Directive = BlockOnFailure | DeferRestart | ForbidPromotion | KeepPrimary | SuspendConstraint | SpreadReplicas
+Directive = (
+    BlockOnFailure | DeferRestart | ForbidPromotion | KeepPrimary | PassFence | SuspendConstraint | SpreadReplicas
+)

@@ -38,3 +38,4 @@ class Parts:
     agents: Registry
     clock: Callable[[], float]
     now: Callable[[], float]
+    wake: Callable[[], None] = lambda: None  # has a round made; for any thread

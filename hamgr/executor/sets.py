@@ -22,9 +22,12 @@ __all__ = [
     "CHECK_SWITCHOVER",
     "ENDED_SESSIONS",
     "FIT",
+    "ISOLATE",
+    "ISOLATED",
     "MISCONFIGURED",
     "NOTE",
     "PREFIXES",
+    "PRIMARY",
     "PROMOTED",
     "READS",
     "SAVED",
@@ -77,7 +80,10 @@ MISCONFIGURED = "misconfigured-"
 """Prefix of an attribute of any instance that names a setting which the operator has to correct: a warning."""
 NOTE = "note-"
 """Prefix of an attribute of any instance that the status shows as a notice."""
+ISOLATED = "isolated-"
+"""Prefix of the attribute in which the leader records a successful `ISOLATE`, on the lost node."""
 PREFIXES = (
+    ISOLATED,
     REPLICA_STATE,
     STATE,
     READS,
@@ -100,6 +106,10 @@ CHECK_SWITCHOVER, SUCCESSOR = "check-switchover", "successor"
 changes nothing. Any result but OK refuses the switchover."""
 ENDED_SESSIONS = "ended sessions: "
 """Begins the list of client sessions in the reason of a demotion, which `hamgr switchover` prints."""
+ISOLATE, PRIMARY = "isolate", "primary"
+"""An optional action of a replica, and the key in its meta that names a lost primary whose pod a fence has deleted.
+OK: that primary can acknowledge no more writes, so a replica may be promoted before the fence ends. ERR_UNIMPLEMENTED:
+the set waits for the fence. After any other result it is asked again."""
 WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get

@@ -11,6 +11,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.peers import peers_among
+from hamgr.clusterfile.agents import name_of
 from hamgr.executor.sets import Peer
 from hamgr.planner.result import Plan
 from hamgr.planner.snapshot import Snapshot
@@ -43,6 +44,13 @@ class Draft:
         records = self.snapshot.records
         lost = {node for node, membership in records.memberships.items() if membership is MembershipState.LOST}
         return peers_among(self.configured, records.member_states, lost | self.activity.node_fences)
+
+    def has_roles(self, resource: str) -> bool:
+        """Return whether its agent promotes. The disk below a database only follows the role of its group."""
+        primitives = self.configured.primitives
+        primitive = primitives.get(resource) or primitives.get(f"{resource}:0")
+        spec = None if primitive is None else self.snapshot.agents.get(name_of(primitive.agent))
+        return spec is not None and any(action.name == "promote" for action in spec.actions)
 
     def find_sets(self, task: str) -> list[str]:
         """Return the primitives of replicated sets for which the plan has this task."""

@@ -9,12 +9,13 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 
 from hamgr.cib import history
+from hamgr.cib.directives import PassFence
 from hamgr.cib.instances import base_of
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.graph import following, reached, walkable, with_what_waits
+from hamgr.cluster.isolation import find_isolated
 from hamgr.cluster.present import present
 from hamgr.cluster.ties import list_mandatory_orders
-from hamgr.clusterfile.agents import name_of
 from hamgr.planner.actions import remove_actions
 from hamgr.planner.admission.stage import keep_serving, narrow
 from hamgr.planner.draft import Draft
@@ -42,6 +43,10 @@ class _Timeline:
             self._places["start", base_of(leaf.id)] |= places
             if leaf.role == constants.PROMOTED:
                 self._places["promote", base_of(leaf.id)] |= places
+        self._passed = {(each.resource, each.node) for each in draft.plan.cib.directives if isinstance(each, PassFence)}
+        for place in self._passed - find_isolated(draft.plan.records):
+            if place in self._places["start", name := base_of(place[0])]:
+                self._places["promote", name].add(place)  # on a lost node, only the proof rules that role out
 
     def list_preceding(self, action: GraphAction) -> list[GraphAction]:
         return [self._actions[each] for each in reached(self._before, [action.id]) - {action.id}]
@@ -52,7 +57,8 @@ class _Timeline:
         fenced = {action.node for action in preceding if action.task == "stonith"}
         own = [action for action in preceding if base_of(action.resource) == primitive]
         left = {place for place in self._places[task, primitive] if place[1] not in fenced}
-        left -= {(action.resource, action.node) for action in own if action.task in ends}
+        # A stop that passes a fence is only implied, and ends nothing.
+        left -= {(action.resource, action.node) for action in own if action.task in ends} - self._passed
         return left | {(action.resource, action.node) for action in own if action.task in begins}
 
 
@@ -77,8 +83,8 @@ def _check_single_writer(timeline: _Timeline) -> _Violations:
 
 
 def _check_single_primary(timeline: _Timeline) -> _Violations:
-    """A promotion never takes a clone beyond its `promoted-max`."""
-    promotions = [a for a in timeline.checked if a.task == "promote" and _has_roles(timeline.draft, a.resource)]
+    """A promotion never takes a clone beyond its `promoted-max`. An isolated primary does not count."""
+    promotions = [a for a in timeline.checked if a.task == "promote" and timeline.draft.has_roles(a.resource)]
     for action in promotions:
         name = base_of(action.resource)
         clone = timeline.work.by_id[timeline.draft.configured.clones[name]].clone
@@ -95,20 +101,12 @@ def _check_mandatory_orders(timeline: _Timeline) -> _Violations:
         task = order.first_action
         if task not in ("start", "promote"):
             continue
-        needed = [name for name in firsts if task == "start" or _has_roles(draft, name)]
+        needed = [name for name in firsts if task == "start" or draft.has_roles(name)]
         guarded = thens[:1] if order.then_action == "start" else thens
         for action in (a for a in timeline.checked if a.task == order.then_action and base_of(a.resource) in guarded):
             preceding = timeline.list_preceding(action)
             if missing := [name for name in needed if not timeline.find_active(task, name, preceding)]:
                 yield action, f"order {order.id} requires the {task} of {missing[0]} first"
-
-
-def _has_roles(draft: Draft, resource: str) -> bool:
-    """The disk below a database only follows the role of its group."""
-    primitives = draft.configured.primitives
-    primitive = primitives.get(resource) or primitives.get(f"{resource}:0")
-    spec = None if primitive is None else draft.snapshot.agents.get(name_of(primitive.agent))
-    return spec is not None and any(action.name == "promote" for action in spec.actions)
 
 
 INVARIANTS: Mapping[str, Callable[[_Timeline], _Violations]] = {

@@ -13,7 +13,8 @@ from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
-from hamgr_agents.replication.record import LOST, Cause, Handover, SetRecord
+from hamgr_agents.replication.isolation import find_proof, require_unchanged
+from hamgr_agents.replication.record import LOST, Cause, Handover, Isolation, SetRecord
 from hamgr_agents.replication.recovery import (
     IF_LOST,
     SET_BACK,
@@ -122,7 +123,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
                 _note_ceilings(group, record, look(session))
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
-            if last is None and master != group.me:
+            if last is None and master != group.me and (accepted_by or not find_proof(group, record)):
                 _require_gone(group, record)
             if accepted_by and (record.master in (None, group.me) or record.is_guess or group.me in record.unrelated):
                 return _by_order(group, session, record, until, accepted_by)
@@ -189,7 +190,7 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
     """The master was restarted, or gets its role back: it has everything, and its replicas are as armed as before."""
     if record.anew and not look(session).has():
         begin_history(session)
-    if record.handover is not None or record.anew or group.me not in record.disks:
+    if record.handover is not None or record.anew or record.isolation or group.me not in record.disks:
         group.update(lambda now: now.promoted(group.me, "", disk=group.disk(group.me)))
     _open(group, session, record, waits=not (record.alone and group.terms.degrade))
     return Promoted(f"{group.names[group.me]} goes on as the master: it has its disk, and nobody was promoted since")
@@ -442,7 +443,7 @@ def _written_by(group: Group, master: int, before: Position) -> Position:
 def _succeed(
     group: Group, session: Session, record: SetRecord, until: float, accepted_by: str, *, patient: bool
 ) -> Promoted:
-    """Of a master that runs nowhere. Raises Refused."""
+    """Of a master that runs nowhere, or is isolated. Raises Refused."""
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
@@ -475,7 +476,7 @@ def _succeed(
         if isinstance(judged := judge(record, group.me, heard, missing | former), Refuse):
             raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     behind = {*missing, *(n for n, each in heard.items() if not own.kept().covers(each.has))}
-    _become_master(group, session, own, behind, by_order=bool(accepted_by))
+    _become_master(group, session, own, behind, by_order=bool(accepted_by), proof=find_proof(group, record))
     return Promoted(judged.reason, judged.lost)
 
 
@@ -501,7 +502,13 @@ def _is_back(group: Group, master: int) -> bool:
 
 
 def _become_master(
-    group: Group, session: Session, seen: Seen, unheard: Collection[int] = (), *, by_order: bool = False
+    group: Group,
+    session: Session,
+    seen: Seen,
+    unheard: Collection[int] = (),
+    *,
+    by_order: bool = False,
+    proof: Isolation | None = None,
 ) -> None:
     """On record before it takes writes: whatever comes in between, its predecessor is replaced from then on."""
     if not seen.has() and not seen.written:
@@ -511,6 +518,8 @@ def _become_master(
     at, disk = str(seen.kept() if seen.is_unlogged() else seen.written), group.disk(group.me)
 
     def promoted(now: SetRecord) -> SetRecord:
+        if proof is not None:
+            require_unchanged(now, proof)
         if group.me in now.unrelated:
             now = now.gone_back_to(group.me, group.copies())
         # Only after an ordinary promotion is it known that no disk has what the new history will number anew.

@@ -58,6 +58,14 @@ class Handover:
 
 
 @dataclass(frozen=True, slots=True)
+class Isolation:
+    """One attempt to stop all armed replicas of a lost master. proved: all have stopped."""
+
+    attempt: str
+    proved: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class SetRecord:
     """Instances by number. ``master``: the one promoted last, None before the first; ``term`` counts promotions."""
 
@@ -82,6 +90,7 @@ class SetRecord:
     excluded: Mapping[int, Exclusion] = field(default_factory=dict)
     ceilings: Mapping[int, str] = field(default_factory=dict)  # replicas that were down when the master restarted, and
     # the master's position then: one that comes back with more has numbers that the master has used again
+    isolation: Isolation | None = None  # erased before a replica follows, or the master resumes or continues alone
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -143,7 +152,7 @@ class SetRecord:
         what it has, or has more. One that was the master already goes on with the replicas that it had, and one that
         was it before with those that were told to follow nobody else since. mark: that its history gets; 0: none."""
         if self.master == number and self.has_its_disk(number, disk):
-            return replace(self, handover=None, anew=False).with_disk(number, disk)
+            return replace(self, handover=None, anew=False, isolation=None).with_disk(number, disk)
         term = self.term + 1
         replaced = {n: t for n, t in self.replaced.items() if n != number}
         if self.master not in (None, number):
@@ -247,7 +256,7 @@ class SetRecord:
         found = replace(
             self, armed=armed, alone=alone, replaced=replaced, unheard=unheard, told=told, ceilings=ceilings
         )
-        return found.with_disk(number, disk)
+        return replace(found, isolation=None).with_disk(number, disk)
 
     def disarmed(self, number: int) -> SetRecord:
         """A replica runs nowhere, and follows nobody when it is started again; another one has all that it has."""
@@ -281,6 +290,7 @@ class SetRecord:
             "unrelated": {str(n): list(copy) for n, copy in sorted(self.unrelated.items())},
             "excluded": {str(n): [e.disk, e.seed, e.cause.value] for n, e in sorted(self.excluded.items())},
             "ceilings": {str(n): at for n, at in sorted(self.ceilings.items())},
+            "isolation": self.isolation and [self.isolation.attempt, self.isolation.proved],
         }
 
 
@@ -308,7 +318,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
     """Raises ValueError for one that cannot be understood: nothing is to be promoted on a guess."""
     try:
         handover = value.get("handover")
-        master = value.get("master")
+        master, isolation = value.get("master"), value.get("isolation")
         return SetRecord(
             master=None if master is None else int(master),
             term=int(value.get("term") or 0),
@@ -329,6 +339,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
                 int(n): Exclusion(str(d), str(s), Cause(c)) for n, (d, s, c) in (value.get("excluded") or {}).items()
             },
             ceilings={int(n): str(position(at)) for n, at in (value.get("ceilings") or {}).items()},
+            isolation=Isolation(str(isolation[0]), isolation[1] is True) if isolation else None,
         )
     except (TypeError, ValueError, LookupError, AttributeError) as error:
         raise ValueError(f"the set's record in etcd cannot be read ({error}): correct or delete it") from error

@@ -285,14 +285,14 @@ def _replica(group: Group, number: int) -> Replica:
 def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replica]) -> None:
     number = step.number
     if step.do is Do.DOUBT:
-        group.update(lambda now: replace(now, alone=now.alone or step.reason))
+        _record_alone(group, step.reason)
     elif step.do is Do.DEGRADE:
-        group.update(lambda now: replace(now, alone=now.alone or step.reason))
+        _record_alone(group, step.reason)
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0")
     elif step.do is Do.WAIT:
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 1")
     elif step.do is Do.YIELD:  # on record, should the copy be given up at this very moment
-        group.update(lambda now: replace(now, alone=now.alone or step.reason))
+        _record_alone(group, step.reason)
         if copy_waits(session):
             end_commits(session)
     elif step.do is Do.DROP and number is not None:
@@ -300,6 +300,7 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
     elif step.do is Do.VOUCH and number is not None:
         waiting = unacknowledged(session)
         _have_everything(group, session, number)  # asked in this order: what waits was written before
+        _require_master(group, group.record())  # a successor reaches the same numbers with other transactions
         for each in waiting:
             acknowledge(session, each)
     elif step.do is Do.COVER and number is not None:
@@ -314,6 +315,20 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
         _have_everything(group, session, keeper)
         # One that was started meanwhile has set `alone` before it follows again.
         group.update(lambda now: now.disarmed(number) if keeper in now.armed and not now.alone else now)
+
+
+def _record_alone(group: Group, reason: str) -> None:
+    def change(now: SetRecord) -> SetRecord:
+        _require_master(group, now)
+        return replace(now, alone=now.alone or reason, isolation=None)
+
+    group.update(change)
+
+
+def _require_master(group: Group, record: SetRecord) -> None:
+    """A master that was replaced on a replication proof may still run, and its commits must keep waiting."""
+    if record.master != group.me:
+        raise NotYet("another instance has been promoted")
 
 
 def _drop(group: Group, master: Session, number: int) -> None:
@@ -333,7 +348,7 @@ def _answers(group: Group, number: int) -> bool:
 
 def _covered(record: SetRecord, master: int, number: int) -> SetRecord:
     """A replica has everything, and whatever comes is waited for."""
-    return replace(record, alone="") if number in record.armed and record.master == master else record
+    return replace(record, alone="", isolation=None) if number in record.armed and record.master == master else record
 
 
 def _have_everything(group: Group, session: Session, number: int) -> None:
@@ -613,7 +628,7 @@ def _reconnected(group: Group, session: Session, record: SetRecord) -> bool:
     now = replication(session)
     if now is None or (now.io, now.code, now.sql) != ("No", _UNREACHABLE, True):
         return False
-    if not _follows(group, record, replace(now, io="Connecting")) or group.record() != record:
+    if not _follows(group, record, replace(now, io="Connecting")) or record.isolation or group.record() != record:
         return False
     session.run("START SLAVE IO_THREAD")
     return True

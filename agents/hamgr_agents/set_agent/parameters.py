@@ -23,6 +23,15 @@ SET_PARAMETERS = (
         reloadable=True,
     ),
     Parameter(
+        "promote_after",
+        "What a promotion waits for when the master's node is lost. fence: the end of the fence; replication-proof: "
+        "only that all replicas have stopped acknowledging, where that can be proved.",
+        type="select",
+        default="fence",
+        choices=("fence", "replication-proof"),
+        reloadable=True,
+    ),
+    Parameter(
         "replica_patience",
         "For how long the last replica may be silent before the master goes on alone",
         type="duration",

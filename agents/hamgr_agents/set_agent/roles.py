@@ -9,10 +9,11 @@ from math import inf
 from hamgr.cib.instances import RELUCTANT, number_of
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import FIT, PROMOTED, READS, SUCCESSOR, promotion_score
+from hamgr.executor.sets import FIT, PRIMARY, PROMOTED, READS, SUCCESSOR, promotion_score
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr_agents.observation import waiting
 from hamgr_agents.replication.group import Away, NoPod
+from hamgr_agents.replication.isolation import isolate_master
 from hamgr_agents.replication.promotion import Refused, StillApplying, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.steps import NotYet
@@ -160,6 +161,15 @@ class InstanceRoles(SetAccess):
         if record.master is None or record.master == ctx.number or record.handover is None:
             return None
         return record.master if self._is_up(ctx, record.master) and time.time() >= record.handover.until else None
+
+    def isolate(self, ctx: ActionContext) -> ActionResult:
+        """Return OK once the lost master is proved unable to acknowledge writes."""
+        if ctx.text("promote_after") != "replication-proof":
+            return ActionResult(Ocf.ERR_UNIMPLEMENTED, "promote_after is fence")
+        try:
+            return ActionResult(Ocf.OK, isolate_master(self._group(ctx), number_of(ctx.meta[PRIMARY]) or 0))
+        except (NotYet, Away, ValueError, KeyError, NotFound, Forbidden) as error:
+            return ActionResult(Ocf.ERR_GENERIC, said(error))
 
     def check_switchover(self, ctx: ActionContext) -> ActionResult:
         """Return OK if nothing would hold up a switchover from this master to the instance in the meta."""

@@ -30,7 +30,9 @@ class NodeMonitor:
         self._began = parts.clock()
         self._down_since: dict[str, float] = {}  # node that is lost or fenced: monotonic seconds
 
-    def judge(self, names: Sequence[str]) -> dict[str, tuple[MembershipState, MembershipState]]:
+    def judge(
+        self, names: Sequence[str], stays_lost: Callable[[str], bool]
+    ) -> dict[str, tuple[MembershipState, MembershipState]]:
         """The nodes whose standing changes, as name -> (before, now). Whether fenced ones are back is asked here."""
         fenced = [name for name in names if self._cluster_state.membership(name) is MembershipState.FENCED]
         returning = [name for name in fenced if self.shows_life(name)]
@@ -44,6 +46,7 @@ class NodeMonitor:
             node: (before, now)
             for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
             if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
+            if before is not MembershipState.LOST or not stays_lost(node)
         }
 
     def ask_witnesses(self) -> None:

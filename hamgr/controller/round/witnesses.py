@@ -13,12 +13,8 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from math import inf
 
-from hamgr.cib.instances import base_of
-from hamgr.cib.model import Primitive
-from hamgr.cluster.tree import values_of
 from hamgr.controller.parts import Parts
-from hamgr.controller.transition.last_start import recorded_params
-from hamgr.executor.agent import GLOBALLY_UNIQUE
+from hamgr.controller.round.replica_queries import build_query, list_sets_with_action
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, WITNESS, Peer
@@ -85,29 +81,13 @@ class Witnesses:
         """Each replica that can tell of a master on one of these nodes. By the records: a new leader runs nothing."""
         parts = self._parts
         configured = parts.cluster.configured
-        for resource, is_unique in configured.unique.items() if nodes and self._bound_s > 0 else ():
-            if not is_unique or not self._bears_witness(configured.primitives.get(f"{resource}:0")):
-                continue
+        for resource in list_sets_with_action(parts, WITNESS) if nodes and self._bound_s > 0 else ():
             peers = [peer for peer in parts.peers.of(resource) if not peer.lost]
             masters = {peer.node for peer in peers if peer.role == PROMOTED and peer.node in nodes}
             for peer in peers:
                 if peer.role == UNPROMOTED and peer.instance in configured.primitives:
                     yield from (((node, peer.instance), peer) for node in masters - {peer.node})
 
-    def _bears_witness(self, primitive: Primitive | None) -> bool:
-        if primitive is None or primitive.agent.type not in self._parts.cluster.agents:
-            return False
-        return WITNESS in self._parts.agents.get(primitive.agent.type).other_actions()
-
     def _question(self, replica: Peer) -> Op:
-        """With the parameters of its start; what is private is on no record, and taken from the configuration."""
-        parts, name, node = self._parts, replica.instance, replica.node
-        primitive = parts.cluster.configured.primitives[name]
-        params = values_of(primitive)
-        public = recorded_params(primitive.agent, params, parts.agents)
-        params = {key: value for key, value in params.items() if key not in public} | dict(replica.params)
-        meta = {GLOBALLY_UNIQUE: "true"}
-        if not any(op.lane == (name, node) for op in parts.executor.recurring()):
-            meta[UNWATCHED] = "true"
-        agent = primitive.agent.type
-        return Op(base_of(name), agent, WITNESS, node, name, timeout_ms=_TIMEOUT_MS, params=params, meta=meta)
+        is_watched = any(op.lane == (replica.instance, replica.node) for op in self._parts.executor.recurring())
+        return build_query(self._parts, replica, WITNESS, _TIMEOUT_MS, {} if is_watched else {UNWATCHED: "true"})

@@ -6,9 +6,10 @@ from collections.abc import Callable
 
 from hamgr.cib.instances import base_of
 from hamgr.planner.draft import Draft
-from hamgr.planner.replication import primary, role_partners, rolling
+from hamgr.planner.replication import isolated, primary, role_partners, rolling
 
 RULES: tuple[Callable[[Draft], None], ...] = (
+    isolated.pass_fences_of_isolated_primaries,
     role_partners.move_partners_to_a_replica,
     primary.keep_primary_off_failed_nodes,
     rolling.restart_one_at_a_time,

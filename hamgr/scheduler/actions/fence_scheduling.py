@@ -80,14 +80,17 @@ def order_dependents(work: WorkingSet, fence: Action) -> None:
     for rsc in list(work.resources):
         for leaf in list(rsc.leaves()):
             if leaf.managed:
-                _order_starts(leaf, fence)
+                _order_starts(work, leaf, fence)
                 _order_stops(work, leaf, fence)
 
 
-def _order_starts(rsc: Resource, fence: Action) -> None:
+def _order_starts(work: WorkingSet, rsc: Resource, fence: Action) -> None:
     target = fence.node
     assert target is not None
+    passed = work.directives.passed_fences.get((rsc.id, target.name))
     for action in rsc.action_list:
+        if passed is not None and (passed.may_start or action.task != "start"):
+            continue
         if action.needs == Needs.FENCING:
             orderings.order(fence, action, O_OPTIONAL)
         elif (
@@ -110,7 +113,8 @@ def _known_on(rsc: Resource, node: Node) -> bool:
 def _order_stops(work: WorkingSet, rsc: Resource, fence: Action) -> None:
     target = fence.node
     assert target is not None
-    implicit = rsc.settings.needs == Needs.FENCING or target.guest
+    waits = (rsc.id, target.name) not in work.directives.passed_fences
+    implicit = waits and (rsc.settings.needs == Needs.FENCING or target.guest)
     top = rsc.top()
     for stop in resource_actions.all_of(rsc, "stop", target):
         stop.flags |= PSEUDO | RUNNABLE
@@ -118,7 +122,7 @@ def _order_stops(work: WorkingSet, rsc: Resource, fence: Action) -> None:
             if not rsc.in_bundle():
                 orderings.order(fence, stop, O_PRESERVE)
             orderings.order(fence, next(reversed(resource_actions.all_of(top, "stop")), None), O_PRESERVE)
-        if rsc.settings.notify:
+        if rsc.settings.notify and waits:
             notifications.after_fencing(work, rsc, fence)
     for demote in resource_actions.all_of(rsc, "demote", target):
         if not target.online or target.unclean or rsc.failed:

@@ -15,3 +15,4 @@ class Directives:
         self.kept_primaries = {d.resource for d in given if isinstance(d, kinds.KeepPrimary)}
         self.suspended_constraints = {d.constraint for d in given if isinstance(d, kinds.SuspendConstraint)}
         self.replicas_per_node = {d.resource: d.per_node for d in given if isinstance(d, kinds.SpreadReplicas)}
+        self.passed_fences = {(d.resource, d.node): d for d in given if isinstance(d, kinds.PassFence)}

@@ -21,6 +21,7 @@ from hamgr_sandbox import kvapp
 from hamgr_sandbox.campaign.client import ACCOUNT, TABLE, sql_connection
 from hamgr_sandbox.campaign.harness import Application, Harness, Shape, Verdict
 from hamgr_sandbox.campaign.schedule import Schedule, draw, for_a_set
+from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.disks import DRIVER
 from hamgr_sandbox.examples import REPLICATED, example_objects
@@ -161,6 +162,7 @@ _SET = """resources:
             replica_secret: mariadb-replica
             restart_grace: 4s
             on_divergence: reseed
+            promote_after: {promote_after}
           operations:
             monitor: {{interval: {monitor_s}s, timeout: 10s}}
   - {{id: writes, agent: service, params: {{service: mariadb-rw, resource: mariadb}}}}
@@ -186,7 +188,9 @@ class ReplicatedPair:
     group, service, resource = "mariadb-set", "mariadb-rw", "mariadb"
     speaks, port = "sql", 3306
 
-    def __init__(self, instances: int = 2) -> None:
+    def __init__(self, instances: int = 2, *, cloud: bool = False) -> None:
+        """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof."""
+        self._cloud = cloud
         self._instances = instances
         self._password = next(
             str(obj["stringData"]["root-password"])
@@ -198,10 +202,11 @@ class ReplicatedPair:
         return example_objects(REPLICATED.objects)
 
     def resources(self, shape: Shape) -> str:
-        return _SET.format(instances=self._instances, monitor_s=shape.monitor_s)
+        promote_after = "replication-proof" if self._cloud else "fence"
+        return _SET.format(promote_after=promote_after, instances=self._instances, monitor_s=shape.monitor_s)
 
     def schedule(self, seed: int) -> Schedule:
-        return for_a_set(seed)
+        return draw_with_slow_detach(seed) if self._cloud else for_a_set(seed)
 
     def is_serving(self, pod: Mapping[str, Any]) -> bool:
         return is_ready(pod) and pod["metadata"]["labels"].get("hamgr.io/role") == "active"
@@ -297,4 +302,6 @@ APPLICATIONS: Mapping[str, Callable[[], Application]] = {
     "single": KeyValue,
     "replicated": ReplicatedPair,
     "replicated-three": partial(ReplicatedPair, 3),
+    "cloud-pair": partial(ReplicatedPair, 2, cloud=True),
+    "cloud-three": partial(ReplicatedPair, 3, cloud=True),
 }

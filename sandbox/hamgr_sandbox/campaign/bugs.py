@@ -59,6 +59,16 @@ BUGS: Mapping[str, Bug] = {
         ),
         START_TOO_SOON,
     ),
+    "promotion-before-the-replicas-stop": Bug(
+        (
+            Change(
+                "hamgr_agents/replication/steps.py", "    if master_lost:\n", "    if master_lost:\n        return\n"
+            ),
+            Change("hamgr_agents/replication/isolation.py", 'seen.replication.io != "No"', "False"),
+        ),
+        LOST_WRITE,
+        "cloud-three",
+    ),
     "wrong-candidate": Bug(
         (
             Change(

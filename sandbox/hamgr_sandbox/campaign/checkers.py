@@ -110,6 +110,7 @@ class OnRecord:
     task: str = ""
     rc: int = 0
     released: bool = False
+    is_master: bool = False  # by the set's own record, which has no replication proof
 
 
 @dataclass(frozen=True, slots=True)
@@ -303,7 +304,7 @@ def _starts(moments: Sequence[Moment], before: frozenset[tuple[str, str]]) -> It
 
 def _intents(intents: Sequence[Intent]) -> Iterator[Finding]:
     """No start is begun, however long it may then wait for the disk, before the end of any other is on record; nor a
-    promotion before the former master was demoted or stopped, or its node fenced."""
+    promotion before the former master was demoted, isolated or stopped, or its node fenced."""
     for intent in intents:
         for other in intent.others:
             if _may_write(other) if intent.task == "promote" else not _proved_absent(other):
@@ -316,6 +317,8 @@ def _intents(intents: Sequence[Intent]) -> Iterator[Finding]:
 
 
 def _may_write(other: OnRecord) -> bool:
+    if other.standing == _LOST and other.is_master and (other.task, other.rc) not in _ABSENT:
+        return True
     return other.standing not in _NOTHING_RUNS and (other.task, other.rc) in _PROMOTED
 
 

@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from hamgr_agents.replication.record import from_json
+
 from hamgr.api.events import Event
 from hamgr.cib.history import history_from_json
 from hamgr.fencer.history import FENCES
@@ -131,8 +133,11 @@ class EvidenceCollector:
         """What was on record of a set's other instances, wherever they were."""
         states, histories = self._on_record(revision)
         of_the_set = f"{instance.partition(':')[0]}:"
+        kept = self._harness.past.get(f"state/sets/{of_the_set[:-1]}", revision)
+        record = from_json({} if kept is None else kept.value)
+        master = "" if record.isolation and record.isolation.proved else f"{of_the_set}{record.master}"
         return tuple(
-            on_record(node, states.get(node, {}), history)
+            replace(on_record(node, states.get(node, {}), history), is_master=name == master)
             for (node, name), history in histories.items()
             if name.startswith(of_the_set) and name != instance
         )

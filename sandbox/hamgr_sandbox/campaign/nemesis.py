@@ -17,7 +17,7 @@ from hamgr_sandbox.campaign.schedule import ACTIVE, LEADER, NODES, STANDBY, Faul
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Direction, Peer
 
-_SLOW_S = 3.0
+_SLOW_S, _VERY_SLOW_S = 3.0, 10.0
 _MOVE_LIFETIME_S = 10.0
 
 
@@ -170,8 +170,8 @@ def _kill_controllers(harness: Harness, _fault: Fault, _node: str) -> None:
     harness.sandbox.kill_program(plane.CONTROLLERS)
 
 
-def _slow(operation: str, harness: Harness, _fault: Fault, _node: str) -> Undo:
-    harness.sandbox.storage.slow(operation, _SLOW_S)
+def _slow(operation: str, seconds: float, harness: Harness, _fault: Fault, _node: str) -> Undo:
+    harness.sandbox.storage.slow(operation, seconds)
     return harness.sandbox.storage.clear
 
 
@@ -254,9 +254,10 @@ _STRIKES: dict[Kind, Callable[[Harness, Fault, str], Undo | None]] = {
     Kind.CONTROLLERS_KILLED: _kill_controllers,
     Kind.CONTROLLERS_FROZEN: partial(_freeze_program, plane.CONTROLLERS),
     Kind.ATTACHER_FROZEN: partial(_freeze_program, plane.ATTACHER),
-    Kind.DETACH_SLOW: partial(_slow, "detach"),
+    Kind.DETACH_SLOW: partial(_slow, "detach", _SLOW_S),
+    Kind.DETACH_VERY_SLOW: partial(_slow, "detach", _VERY_SLOW_S),
     Kind.DETACH_HANGS: _hang_detach,
-    Kind.ATTACH_SLOW: partial(_slow, "attach"),
+    Kind.ATTACH_SLOW: partial(_slow, "attach", _SLOW_S),
     Kind.FENCE_NODE: _fence_node,
     Kind.FENCE_POD: _fence_pod,
     Kind.MOVE: _move,

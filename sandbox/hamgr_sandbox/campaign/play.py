@@ -53,6 +53,7 @@ class Row:
     missed: int = 0
     late: list[str] = field(default_factory=list)  # the requests before which a leader was frozen
     fences: list[str] = field(default_factory=list)
+    early_promotions: int = 0  # begun while another instance's node was lost and not yet fenced
     acknowledged: int = 0
     acknowledged_inside: int = 0  # by the application to the client on its own node
     longest_gap_s: float = 0.0
@@ -151,6 +152,8 @@ class Play:
             holders_before=collector.holders,
         )
         row.fences = [str(seen) for seen in evidence.fences]
+        promotions = (intent for intent in evidence.intents if intent.task == "promote")
+        row.early_promotions = sum(any(other.standing == "lost" for other in each.others) for each in promotions)
         row.findings = judge(evidence)
 
     def _end_with(self, last: Fault, client: Client, sights: list[Sight], row: Row) -> str:

@@ -44,6 +44,7 @@ class Kind(StrEnum):
     CONTROLLERS_FROZEN = "controllers-frozen"
     ATTACHER_FROZEN = "attacher-frozen"
     DETACH_SLOW = "detach-slow"
+    DETACH_VERY_SLOW = "detach-very-slow"  # as in a cloud
     DETACH_HANGS = "detach-hangs"
     ATTACH_SLOW = "attach-slow"
     FENCE_NODE = "fence-node"

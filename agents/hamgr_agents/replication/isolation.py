@@ -1,0 +1,79 @@
+"""Prove that a lost master can acknowledge no more writes. docs/fencing.md has the argument.
+
+An attempt is recorded before the first replica is stopped. Whatever could let the master acknowledge again erases that
+entry first, so an entry that is still there after the last replica has stopped is a proof.
+"""
+
+from __future__ import annotations
+
+import uuid
+from dataclasses import replace
+
+from hamgr_agents.replication.group import Group, NoPod, each_at_once
+from hamgr_agents.replication.record import Isolation, SetRecord
+from hamgr_agents.replication.steps import NotYet, stop_receiving
+from hamgr_agents.replication.view import look
+from hamgr_agents.sql import said, writing
+
+_TURN_S = 2.0
+
+
+def isolate_master(group: Group, master: int) -> str:
+    """Stop every replica that may acknowledge to `master`, record the proof and describe it. Raises NotYet."""
+    attempt = Isolation(uuid.uuid4().hex)
+
+    def begin(record: SetRecord) -> SetRecord:
+        if obstacle := _find_obstacle(group, record, master):
+            raise NotYet(obstacle)
+        return replace(record, isolation=attempt)
+
+    def finish(record: SetRecord) -> SetRecord:
+        require_unchanged(record, attempt)
+        return replace(record, isolation=replace(attempt, proved=True))
+
+    replicas = sorted(group.update(begin).armed)
+    for number, error in each_at_once(lambda number: _stop_replica(group, number, attempt), replicas).items():
+        if error is not None:
+            raise NotYet(f"{group.name(number)} may still acknowledge: {said(error)}")
+    group.update(finish)
+    return f"its commits wait for {' or '.join(map(group.name, replicas))}, which stopped receiving"
+
+
+def require_unchanged(record: SetRecord, isolation: Isolation) -> None:
+    """Raise NotYet if the master may have become able to acknowledge since `isolation` was recorded."""
+    if record.isolation != isolation or record.alone:
+        raise NotYet("the set changed while its master was being isolated")
+
+
+def find_proof(group: Group, record: SetRecord) -> Isolation | None:
+    """Return the proof on which a lost master that may still run can be replaced."""
+    if record.master is None or record.master not in group.lost or group.is_gone(record.master) or record.alone:
+        return None
+    return record.isolation if record.isolation is not None and record.isolation.proved else None
+
+
+def _find_obstacle(group: Group, record: SetRecord, master: int) -> str:
+    name = group.name(master)
+    if record.master != master or master not in group.lost:
+        return f"{name} is not a lost master"
+    if record.alone or not record.armed:
+        return f"{name} may acknowledge alone ({record.alone or 'it has no replica'})"
+    if record.handover is not None:
+        return "a switchover has begun"
+    if away := [number for number in sorted(record.armed) if number in group.lost or group.is_gone(number)]:
+        return f"{group.name(away[0])} is unreachable"
+    try:
+        group.locate(master)
+    except NoPod:
+        return ""
+    return f"the pod of {name} is not deleted yet"
+
+
+def _stop_replica(group: Group, number: int, attempt: Isolation) -> None:
+    """The writing session first ends that of a former leader, whose START SLAVE could otherwise come later."""
+    with writing(group.locate(number), group.admit, _TURN_S) as session:
+        require_unchanged(group.record(), attempt)  # it may follow a new master by now
+        stop_receiving(session, master_lost=True)
+        seen = look(session)
+    if not seen.read_only or (seen.replication is not None and seen.replication.io != "No"):
+        raise NotYet("it still receives, or takes writes")

@@ -1,0 +1,127 @@
+"""Collects replication proofs for lost primaries. The planner decides what a proof allows.
+
+A proof is requested only once the fence has deleted the primary's pod. From then on the primary gets no new clients and
+cannot resume, so the proof changes when a replica is promoted, but not whether.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import Future
+from dataclasses import dataclass
+from math import inf
+
+from hamgr.cib import history
+from hamgr.cib.history import Result
+from hamgr.cib.instances import base_of
+from hamgr.cluster.isolation import find_isolated, list_routers
+from hamgr.cluster.membership import MembershipState
+from hamgr.controller.fencing.fences import Fences
+from hamgr.controller.fencing.results import FenceResults
+from hamgr.controller.parts import Parts
+from hamgr.controller.round.replica_queries import build_query, list_sets_with_action
+from hamgr.controller.transition.followers import found_in_role
+from hamgr.controller.transition.refusals import Refusals
+from hamgr.executor.ocf import Ocf
+from hamgr.executor.operations import OpResult
+from hamgr.executor.sets import ISOLATE, ISOLATED, PRIMARY, PROMOTED, UNPROMOTED, Peer
+from hamgr.fencer.records import Phase
+
+_TIMEOUT_MS = 10_000
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 2.0
+_PODS_DELETED = (Phase.DETACH, Phase.RELEASE)
+
+
+@dataclass(slots=True)
+class _Attempt:
+    answer: Future[OpResult] | None = None
+    due: float = -inf
+    pause_s: float = _FIRST_PAUSE_S
+    obstacle: str = ""
+
+
+class Isolations:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, fences: Fences, refusals: Refusals) -> None:
+        self._parts = parts
+        self._fences = fences
+        self._refusals = refusals
+        self._attempts: dict[tuple[str, str], _Attempt] = {}  # by primary and fence
+
+    def keeps_out(self, node: str) -> bool:
+        """Return whether a lost node stays lost until its fence ends. Its return would make the set wait for that."""
+        fences = {record.id for record in self._fences.running_of(node)}
+        if any(attempt.answer is not None for (_, fence), attempt in self._attempts.items() if fence in fences):
+            return True
+        return bool(fences) and any(node == where for _, where in find_isolated(self._parts.cluster_state.records))
+
+    def advance(self) -> None:
+        """Request the proofs that are due, and record those that have come."""
+        wanted = {(primary.instance, fence): (primary, replica) for fence, primary, replica in self._list_candidates()}
+        self._attempts = {key: self._attempts.get(key) or _Attempt() for key in wanted}
+        for key, attempt in self._attempts.items():
+            self._advance_attempt(attempt, *wanted[key])
+        self._retry_refused_promotions()
+
+    def _list_candidates(self) -> Iterator[tuple[str, Peer, Peer]]:
+        """Yield the id of the fence, the primary and the replica to ask."""
+        parts = self._parts
+        fences = {
+            record.target.node: record.id
+            for record in self._fences.running
+            if record.target.pods is None and record.phase in _PODS_DELETED
+            if parts.cluster_state.membership(record.target.node) is MembershipState.LOST
+        }
+        for resource in list_sets_with_action(parts, ISOLATE) if fences else ():
+            peers = [peer for peer in parts.peers.of(resource) if peer.instance in parts.cluster.configured.primitives]
+            replica = next((peer for peer in peers if peer.role == UNPROMOTED and not peer.lost), None)
+            for peer in peers:
+                if replica is not None and peer.role == PROMOTED and peer.node in fences and self._is_replaced(peer):
+                    yield fences[peer.node], peer, replica
+
+    def _is_replaced(self, primary: Peer) -> bool:
+        """Return whether the plan stops it, which it does not for an unmanaged set."""
+        actions = () if self._parts.transitions.last is None else self._parts.transitions.last.actions
+        return any((action.task, action.resource) == ("stop", primary.instance) for action in actions)
+
+    def _advance_attempt(self, attempt: _Attempt, primary: Peer, replica: Peer) -> None:
+        parts = self._parts
+        if attempt.answer is None and parts.clock() >= attempt.due:
+            query = build_query(parts, replica, ISOLATE, _TIMEOUT_MS, {PRIMARY: primary.instance})
+            attempt.answer = parts.executor.look(query)
+            attempt.answer.add_done_callback(lambda _answer: parts.wake())
+        if attempt.answer is None or not attempt.answer.done():
+            return
+        result, attempt.answer, attempt.due = attempt.answer.result(), None, inf
+        if result.rc is Ocf.OK:
+            self._record_proof(primary, result.reason)
+        elif result.rc is not Ocf.ERR_UNIMPLEMENTED:
+            attempt.due, attempt.pause_s = parts.clock() + attempt.pause_s, min(2 * attempt.pause_s, _LONGEST_PAUSE_S)
+            if result.reason != attempt.obstacle:
+                attempt.obstacle = result.reason
+                text = f"no replica is promoted before the fence of {primary.node} ends: {result.reason}"
+                parts.recorder.emit("not_isolated", text, node=primary.node, resource=primary.instance)
+
+    def _record_proof(self, primary: Peer, proof: str) -> None:
+        """The instance loses its role, but counts as running, with its disk, until the fence ends."""
+        parts, name, node = self._parts, primary.instance, primary.node
+        configured, state = parts.cluster.configured, parts.cluster_state.state(node)
+        call_id, agent = parts.cluster_state.next_call_id(), configured.primitives[name].agent
+        demotion = Result(name, agent, "demote", node, call_id=call_id, last_rc_change=int(parts.now()))
+        found = found_in_role(demotion, Ocf.OK.value, history.last_start(state, name))
+        state = history.record_result(history.forget_recurring_of(state, name), found)
+        parts.cluster_state.set_state(history.set_attributes(state, {f"{ISOLATED}{name}": proof or "yes"}))
+        routers = list_routers(configured, parts.cluster.agents, base_of(name))
+        FenceResults(parts, self._fences).record_released(node, routers)
+        text = f"{name} on {node} can acknowledge no more writes: {proof}"
+        parts.recorder.emit("isolated", text, node=node, resource=name)
+        parts.transitions.reschedule(f"{name} is isolated")
+
+    def _retry_refused_promotions(self) -> None:
+        """A refusal is otherwise retried after its transition, which lasts as long as the fence."""
+        parts, run = self._parts, self._parts.transitions.run
+        if run is None or not run.awaits_fence or run.operations:
+            return
+        if find_isolated(parts.cluster_state.records) and self._refusals.take_due():
+            parts.transitions.reschedule("retrying a refused promotion")

@@ -1,0 +1,34 @@
+"""Optional agent actions that the leader asks of a replica outside any transition."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from hamgr.cib.instances import base_of
+from hamgr.cluster.tree import values_of
+from hamgr.controller.parts import Parts
+from hamgr.controller.transition.last_start import recorded_params
+from hamgr.executor.agent import GLOBALLY_UNIQUE
+from hamgr.executor.operations import Op
+from hamgr.executor.sets import Peer
+
+
+def list_sets_with_action(parts: Parts, task: str) -> Iterator[str]:
+    """Yield the primitives of the sets whose agent has this action."""
+    configured = parts.cluster.configured
+    for resource in filter(configured.unique.get, configured.unique):
+        first = configured.primitives.get(f"{resource}:0")
+        agent = "" if first is None else first.agent.type
+        if agent in parts.cluster.agents and task in parts.agents.get(agent).other_actions():
+            yield resource
+
+
+def build_query(parts: Parts, replica: Peer, task: str, timeout_ms: int, meta: Mapping[str, str]) -> Op:
+    """Return the operation with the parameters of the replica's start. Private ones come from the configuration."""
+    name = replica.instance
+    primitive = parts.cluster.configured.primitives[name]
+    params = values_of(primitive)
+    public = recorded_params(primitive.agent, params, parts.agents)
+    params = {key: value for key, value in params.items() if key not in public} | dict(replica.params)
+    meta, agent = {GLOBALLY_UNIQUE: "true", **meta}, primitive.agent.type
+    return Op(base_of(name), agent, task, replica.node, name, timeout_ms=timeout_ms, params=params, meta=meta)

@@ -1,0 +1,150 @@
+"""Promotion on a replication proof, while the fence of the old primary's node goes on."""
+
+from concurrent.futures import Future
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from fixtures.leader_world import ModelExecutor, World
+
+from hamgr.cib import history
+from hamgr.cluster.membership import MembershipState
+from hamgr.executor.ocf import ExecStatus, Ocf
+from hamgr.executor.operations import OpResult
+from hamgr.executor.sets import ISOLATE
+from hamgr.fencer.records import Phase
+from hamgr.planner.replication import isolated
+from hamgr.planner.stages import plan
+
+EXAMPLES = Path(__file__).parents[3] / "config/examples"
+PAIR, THREE = ((EXAMPLES / f"replicated-{size}.yaml").read_text() for size in ("pair", "three"))
+
+
+class SetWorld(World):
+    refuses = False
+
+    def end(self, op, rc=None, status=ExecStatus.DONE):
+        if op.task == "promote" and self.refuses:
+            self.executor.in_flight.remove(op)
+            self.leader.operation_ended(OpResult(op, Ocf.ERR_GENERIC, status, "still applying", waiting=True))
+            return
+        super().end(op, rc, status)
+        if op.resource == "mariadb" and op.task in ("start", "promote"):
+            score = {f"master-{op.name}": "1000" if op.task == "promote" else "100"}
+            self.cluster_state.update(op.node, lambda state: history.set_attributes(state, score))
+            self.transitions.reschedule("a score")
+
+    def run(self, rounds=12):
+        """End all operations, but no fence."""
+        for _ in range(rounds):
+            self.advance()
+            while self.executor.in_flight:
+                self.end(self.executor.in_flight[0])
+
+    def lose_primary(self, phase=Phase.DETACH):
+        ((self.old, self.lost),) = self.promoted
+        self.truth -= {("writes", self.lost), ("reads", self.lost)}  # labels on the deleted pod
+        self.lose(self.lost)
+        self.run(3)
+        (record,) = self.fencer.running.values()
+        self.fence = replace(record, phase=phase)
+        self.fences[record.id] = self.fence.to_json()
+        self.leader.fence_changed(self.fence)
+
+    def successors(self):
+        return [node for _, node in self.promoted if node != self.lost]
+
+
+@pytest.fixture(autouse=True)
+def answers(monkeypatch):
+    given = {ISOLATE: Ocf.OK, "check-start": Ocf.OK}
+
+    def look(_executor, op):
+        future = Future()
+        future.set_result(OpResult(op, given.get(op.task, Ocf.NOT_RUNNING), ExecStatus.DONE, "a reason"))
+        return future
+
+    monkeypatch.setattr(ModelExecutor, "look", look)
+    return given
+
+
+@pytest.mark.parametrize("event", ["nothing", "new leader", "node returns"])
+@pytest.mark.parametrize("text", [PAIR, THREE, PAIR.replace("clone-max", "notify: true, clone-max")], ids=range(3))
+def test_clients_move_before_the_fence_ends_and_the_disk_after(text, event):
+    world = SetWorld.at_rest(text)
+    world.lose_primary()
+    world.advance()
+    if event == "new leader":
+        world.lead()
+    elif event == "node returns":
+        world.join(world.lost)
+    world.run()
+    (node,) = world.successors()
+    assert world.where("writes") == [node]
+    assert world.where("reads")
+    watched = {op.lane for op in world.executor.recurring()}
+    assert watched == {place for place in world.truth if place[1] != world.lost}
+    assert world.where(world.old) == world.where(world.old.replace("mariadb", "disk")) == [world.lost]
+    transitions = world.cluster_state.transitions
+    world.run()
+    assert world.cluster_state.transitions == transitions
+    world.settle()
+    assert world.where(world.old)
+    assert [where for _, where in world.promoted] == [node]
+    assert not world.violations
+
+
+@pytest.mark.parametrize(
+    ("phase", "answer", "events"),
+    [(Phase.DELETE, Ocf.OK, 0), (Phase.DETACH, Ocf.ERR_UNIMPLEMENTED, 0), (Phase.DETACH, Ocf.ERR_GENERIC, 1)],
+)
+def test_without_a_proof_the_promotion_waits_for_the_fence(answers, phase, answer, events):
+    world, answers[ISOLATE] = SetWorld.at_rest(PAIR), answer
+    world.lose_primary(phase)
+    world.run()
+    assert not world.successors()
+    assert [code for code, _ in world.told].count("not_isolated") == events
+    world.settle()
+    assert world.successors()
+
+
+def test_a_refused_promotion_is_retried_during_the_fence():
+    world = SetWorld.at_rest(PAIR)
+    world.refuses = True
+    world.lose_primary()
+    world.run(5)
+    assert not world.successors()
+    world.refuses = False
+    world.run(20)
+    assert world.where("writes") == world.successors() != []
+
+
+def test_a_node_that_returns_after_a_failed_fence_does_not_get_the_role_back():
+    world = SetWorld.at_rest(PAIR)
+    world.lose_primary()
+    world.run()
+    world.truth.remove((world.old, world.lost))
+    world.promoted &= world.truth
+    successor = set(world.promoted)
+    world.join(world.lost)
+    world.fenced(world.fence, succeeded=False)
+    world.settle()
+    assert world.cluster_state.membership(world.lost) is MembershipState.MEMBER
+    assert world.promoted == successor
+    assert world.where(world.old)
+
+
+def test_the_invariant_blocks_a_promotion_that_passes_the_fence_without_a_proof(monkeypatch):
+    world = SetWorld.at_rest(PAIR)
+    world.lose_primary(Phase.DELETE)
+    monkeypatch.setattr(isolated, "find_isolated", lambda _records: {(world.old, world.lost)})
+    assert [wait.code for wait in plan(world.leader.observe()).violations] == ["single-primary"]
+
+
+def test_the_invariant_blocks_a_start_on_the_old_disk_despite_a_proof(monkeypatch):
+    world = SetWorld.at_rest(PAIR)
+    world.lose_primary()
+    world.run()
+    directive = isolated.PassFence
+    monkeypatch.setattr(isolated, "PassFence", lambda name, node, _may_start, why: directive(name, node, True, why))
+    assert {wait.code for wait in plan(world.leader.observe()).violations} == {"single-writer"}
