@@ -14,16 +14,16 @@ REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_ac
 
 .PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
 
-help: ## this list
+help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 18
 
-setup: ## Debian packages and the virtual environment
+setup: ## install Debian packages and the virtual environment
 	@tools/setup
 
-setup-real: ## the same, and a real Kubernetes for the sandbox (root; micromamba or conda)
+setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
 	@tools/setup-real
 
-demo: $(SETUP_BACK_END) ## MariaDB on a ReadWriteOnce volume survives eight faults, with the figures (SET=replicated: master and slave; BASELINE=1: plain Kubernetes beside it; KUBERNETES=real)
+demo: $(SETUP_BACK_END) ## measure MariaDB's outage in eight faults (SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.demo $(BACK_END) $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
 
 # What tests alone want: Debian's fence agents, etcd's own command line, a browser, a systemd in a container.
@@ -43,10 +43,10 @@ test-long: setup-tests ## the tests that make test leaves out: the Debian packag
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
 
-test-newest: ## the same with the newest Python packages that pyproject.toml allows, in an environment of their own
+test-newest: ## run the tests with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1
 
-lock: ## requirements.lock anew: the newest packages that pyproject.toml allows, exact and with hashes, for Python 3.11 and newer
+lock: ## regenerate requirements.lock with the newest packages that pyproject.toml allows, exact and with hashes, for Python 3.11 and newer
 	$(or $(PYTHON),python3) -m venv build/lock
 	build/lock/bin/python -m pip install --quiet --disable-pip-version-check --upgrade uv
 	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-annotate \
@@ -62,10 +62,10 @@ lint: setup ## ruff, mypy, import-linter
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 
-unit: setup ## the fast tests alone
+unit: setup ## only the fast tests
 	$(BIN)/pytest tests/unit tests/scheduler $(PYTEST_ARGS)
 
-docs: setup ## what is made from the code: docs/agents.md, docs/reference-options.md, several tables, pictures
+docs: setup ## regenerate docs/agents.md, docs/reference-options.md, several tables, pictures
 	$(BIN)/python tools/agent_docs.py
 	$(BIN)/python tools/option_docs.py
 	$(BIN)/python tools/api_docs.py
@@ -83,22 +83,22 @@ image: setup ## the hamgr container image as an OCI archive, build/hamgr-image.t
 manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 	$(BIN)/python tools/manifests.py
 
-campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 plays one again; SET=replicated or replicated-three: on MariaDB; KUBERNETES=real)
+campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 replays one; SET=replicated or replicated-three: on MariaDB; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.campaign $(BACK_END) $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
 
-soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: nothing lost, nothing grows
+soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: checks for lost rows and leaks
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
 
-incidents: setup ## master and slave on MariaDB through their incidents, each with its outcome; the other examples (PYTEST_ARGS="-k switchover")
+incidents: setup ## run failure scenarios on replicated MariaDB and the other examples (PYTEST_ARGS="-k switchover")
 	@$(BIN)/pytest -q -s tests/incidents $(PYTEST_ARGS)
 
-campaign-histories: setup ## N (100) random histories of a replicated set on real servers: crashes, monitors, switchovers, accepted losses; about 6 s each (SEED=123 N=1 plays one again)
+campaign-histories: setup ## N (100) random histories of a replicated set on real servers: crashes, monitors, switchovers, accepted losses; about 6 s each (SEED=123 N=1 replays one)
 	@HAMGR_HISTORIES=$(or $(N),100) HAMGR_SEED=$(or $(SEED),0) $(BIN)/pytest -q -n $(or $(JOBS),2) tests/integration/agents/replication/test_histories.py
 
-campaign-bugs: setup ## bugs made on purpose, on a copy of the source: the campaign's audits have to notice each
+campaign-bugs: setup ## inject bugs into a copy of the source, and check that the campaign's audits detect each
 	@$(BIN)/python -m hamgr_sandbox.campaign.bugs $(BUG)
 
-kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (half an hour on two cores; JOBS=4 plays more side by side; LEVEL=node POINT=17 plays one again)
+kill-matrix: setup ## SIGKILL of the leader at every point of every fencing level: whole hamgrds, and the fencer alone; a leader frozen before each request and statement (half an hour on two cores; JOBS=4 runs more in parallel; LEVEL=node POINT=17 replays one)
 	@set -o pipefail; HAMGR_KILL_EVERY=$(or $(EVERY),1) HAMGR_KILL_LEVEL="$(LEVEL)" HAMGR_KILL_POINT=$(or $(POINT),0) \
 	  $(BIN)/pytest -q -rP -n $(or $(JOBS),2) --dist worksteal -k "every_point or frozen_leader" tests/integration/daemon/test_hamgrd_killed.py \
 	  $(if $(LEVEL),,tests/integration/fencer/test_killed.py tests/integration/agents) | awk ' \
@@ -110,15 +110,15 @@ clean: ## remove what builds and tests leave
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis *.egg-info
 
 .PHONY: fuzz campaign-scheduler bench-scheduler bench-at-rest
-fuzz: setup ## N (5000) times whatever bytes in place of what etcd holds
+fuzz: setup ## fuzz the records in etcd, N (5000) times
 	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
 
-campaign-scheduler: setup ## N (10000) generated CIBs to crm_simulate and to hamgr; figures in build/scheduler-campaign.json
+campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) generated CIBs; figures in build/scheduler-campaign.json
 	@PYTHONPATH=tests $(BIN)/python -m scheduler.differential.campaign --count $(or $(N),10000) $(CAMPAIGN_ARGS)
 
-bench-scheduler: setup ## the scheduler beside crm_simulate: process time, CPU, growth
+bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-at-rest: ## processor time, memory and `hamgr status` beside Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
+bench-at-rest: ## compare idle CPU time, memory and `hamgr status` with Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
 	@tools/setup corosync:corosync pacemakerd:pacemaker
 	@$(BIN)/python bench/at_rest.py $(BENCH_ARGS)

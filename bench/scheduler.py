@@ -1,7 +1,7 @@
 """The scheduler beside Pacemaker's: process time, CPU time and growth, in one run on the same inputs.
 
 Prints medians and ranges. Inputs: the recorded CIBs in
-../shared/pacemaker when they are there, else generated ones (tests/scheduler/differential).
+$HAMGR_CORPUS/pacemaker/cib (docs/contributing.md) if present, else generated ones (tests/scheduler/differential).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from scheduler.differential.clusters import cib_number  # noqa: E402
 from hamgr.cib.xml.document import load_xml  # noqa: E402
 from hamgr.scheduler import schedule  # noqa: E402
 
-RECORDED = ROOT.parent / "shared" / "pacemaker" / "cib"
+RECORDED = Path(os.environ.get("HAMGR_CORPUS") or ROOT / "build" / "corpus") / "pacemaker" / "cib"
 HAMGR, MODULE, CRM, START = "hamgr simulate", "python -m, JSON", "crm_simulate -S", "python -c pass"
 COMMANDS = {
     HAMGR: [str(Path(sys.executable).with_name("hamgr")), "simulate"],
@@ -68,7 +68,7 @@ def inputs(folder: Path) -> list[Path]:
     if RECORDED.is_dir():
         print(f"inputs: {RECORDED}")
         return sorted(RECORDED.glob("*.xml"))
-    print("inputs: generated CIBs (the recorded ones are not here)")
+    print("inputs: generated CIBs (set HAMGR_CORPUS to use Pacemaker's)")
     files = []
     for number in range(200):
         files.append(folder / f"{number}.xml")

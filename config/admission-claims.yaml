@@ -1,5 +1,5 @@
-# Optional: keeps everybody but hamgr off the claims of its databases (Kubernetes 1.30 or newer). hamgr starts nothing
-# beside another user of a disk, but nothing in Kubernetes keeps a later pod of the same node from sharing it. This does.
+# Optional: lets only hamgr's pods use its databases' claims (Kubernetes 1.30 or newer). hamgr starts nothing
+# while another pod uses the disk, but only this policy keeps a later pod on the same node from mounting it.
 # docs/pods.md, "Other users of a disk". The claims are the keys of a ConfigMap in each namespace that has some.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

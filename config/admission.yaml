@@ -1,5 +1,5 @@
-# What the account of hamgrd may create, beyond RBAC, which knows no conditions: a stolen token makes no privileged pod.
-# An example: adapt the namespaces. Tried on Kubernetes 1.34. It is no Pod Security level: a hostPort, say, passes.
+# Restricts what hamgrd's ServiceAccount may create, so that a stolen token cannot create a privileged pod.
+# An example: adapt the namespaces. Tried on Kubernetes 1.34. It is not a Pod Security level: hostPort is allowed.
 # Needs Kubernetes 1.30 or later. First have it only warn (validationActions: [Warn, Audit]), then deny.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

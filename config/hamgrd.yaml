@@ -1,6 +1,6 @@
 # Settings of hamgrd on one node, and of the hamgr command on this machine: /etc/hamgr/hamgrd.yaml
-# Only `cluster` and `etcd.endpoints` are needed; what else is shown commented out is the default.
-# `hamgrd --check --config FILE` finds every mistake, with its line. Relative paths are meant from this file.
+# Only `cluster` and `etcd.endpoints` are required; commented-out values are the defaults.
+# `hamgrd --check --config FILE` finds every mistake, with its line. Paths are relative to this file.
 
 cluster: shop                    # all keys in etcd are below /hamgr/CLUSTER/
 # node: n1                       # this node's name in Kubernetes; default: $HAMGR_NODE, else the host name
@@ -17,7 +17,7 @@ etcd:
   # password-file: etcd-password
   # attempt-timeout: 1s          # one attempt at one member
   # request-timeout: 3s          # all attempts of one call
-  # silence: 1s                  # a watch that says nothing for so long is checked by a read
+  # silence: 1s                  # a watch that is silent for this long is checked by a read
 
 kubernetes:
   kubeconfig: kubeconfig         # default: $KUBECONFIG, the pod's service account, ~/.kube/config
@@ -25,24 +25,24 @@ kubernetes:
   # namespace: hamgr-system      # hamgr's own, where a Lease names the leader; default: $HAMGR_NAMESPACE
   # connect-timeout: 2s
   # read-timeout: 5s
-  # kubelet-healthz: http://127.0.0.1:10248/healthz   # where this node's kubelet says that it is well; "": not asked
+  # kubelet-healthz: http://127.0.0.1:10248/healthz   # the kubelet's health endpoint; "" disables the check
   # kubelet-dir: /var/lib/kubelet   # the kubelet's --root-dir
 
 # configuration:
 #   from-config-map: default/shop   # the leader takes the cluster file from there (docs/gitops.md); unset: `hamgr apply`
 
 # times:
-#   member-ttl: 5s               # a node whose hamgrd is silent for so long is lost
+#   member-ttl: 5s               # a node whose hamgrd is silent for this long is lost
 #   lease-age: 25s               # nodes without hamgrd: age of their Kubernetes Lease at which they are lost
-#   settle: 4s                   # after trouble with etcd, missing members mean nothing for so long
-#   join-wait: 15s               # a new cluster waits so long for nodes that were never seen
-#   witness: 5s                  # a silent node whose master still sends to a replica is given so long
-#   api-stale: 10s               # a leader that cannot see the API server for so long hands over
+#   settle: 4s                   # grace period for missing members after an etcd outage
+#   join-wait: 15s               # a new cluster waits this long for nodes that were never seen
+#   witness: 5s                  # grace period for a silent node whose master still replicates
+#   api-stale: 10s               # a leader that cannot reach the API server for this long hands over
 
-# heartbeats:                    # what the hamgrds tell each other: a silent node is noticed in two seconds
+# heartbeats:                    # sent between the hamgrds: a silent node is detected in two seconds
 #   enabled: true
 #   listen: 10.0.0.11:9434       # UDP and TCP; default: the node's own address, port 9434
-#   silence: 1500ms              # who is not heard for so long by most members, and does not answer, is lost
+#   silence: 1500ms              # a node is lost if most members miss it for this long and it does not answer
 
 # log:
 #   level: info                  # debug, info, warning, error; reloaded with SIGHUP
@@ -53,25 +53,25 @@ kubernetes:
 
 # web:
 #   listen: 127.0.0.1:9435       # where `hamgr web`, or hamgr-web.service, shows the cluster as a page
-#   token-file: web-token        # what opens it; default: a new token at each start, which is printed
+#   token-file: web-token        # the access token; default: a new token at each start, which is printed
 
 # self-fencing: off              # kill, watchdog: stop this node's instances when it is cut off (docs/self-fencing.md)
 # self-fence:
-#   kill-time: 1s                # how long killing and making sure may take
-#   kill-suffices: false         # mode kill: level watchdog may go by it; only where nothing is written after a kill
+#   kill-time: 1s                # time limit for killing the processes and verifying it
+#   kill-suffices: false         # mode kill: level watchdog may rely on it; only if nothing is written after a kill
 #   find: [cgroup]               # how a pod's processes are found: cgroup, mounts, environment
 #   watchdog-device: /dev/watchdog
-#   watchdog-timeout: 2s         # the machine is reset when the device is not fed for so long
+#   watchdog-timeout: 2s         # the machine is reset when the device is not fed for this long
 #   state-dir: /var/lib/hamgr    # the guard's socket and its list of pods
 
-# workers: 32                    # agents' actions at the same time
+# workers: 32                    # maximum number of concurrent agent actions
 # boot-id-file: /proc/sys/kernel/random/boot_id
 # mountinfo-file: /proc/self/mountinfo
 
-# fence-agents:                  # what this node runs as root to switch others off (docs/fence-devices.md)
+# fence-agents:                  # fence agents that this node may run as root (docs/fence-devices.md)
 #   directories: [/usr/sbin]     # programs fence_NAME in them
-#   programs: []                 # others, by absolute name
-#   parameter-files: /etc/hamgr  # params-from: file:/PATH is read below it alone
+#   programs: []                 # others, by absolute path
+#   parameter-files: /etc/hamgr  # params-from: file:/PATH must be below this directory
 
-# alerts:                        # what this node runs to tell others of events (docs/alerts.md)
+# alerts:                        # alert programs that this node may run (docs/alerts.md)
 #   directories: [/etc/hamgr/alerts]

@@ -86,7 +86,7 @@ def why_binlog_is_incomplete(session: Session) -> str:
     names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
     filters = " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
     why = "replicas would never get those rows, and a failover would lose them"
-    return f"take {filters} out of the server's configuration, since {why}" if filters else ""
+    return f"remove {filters} from the server's configuration, because {why}" if filters else ""
 
 
 def _list(tables: Sequence[str]) -> str:

@@ -44,7 +44,7 @@ def towards_bound(claim: Mapping[str, Any], storage_class: Mapping[str, Any] | N
     if is_terminating(claim):
         return Refuse(f"{told} is being deleted")
     if phase == "Lost":
-        return Refuse(f"{told} is Lost: its PersistentVolume {spec.get('volumeName')} is gone, and what was on it")
+        return Refuse(f"{told} is Lost: its PersistentVolume {spec.get('volumeName')} no longer exists")
     if phase == "Bound" and spec.get("volumeName"):  # between two looks, and maybe for another node
         return Await(f"{told} has just been bound")
     if spec.get("volumeName"):
@@ -56,10 +56,11 @@ def towards_bound(claim: Mapping[str, Any], storage_class: Mapping[str, Any] | N
     maker = str(storage_class.get("provisioner"))
     if maker == _NO_PROVISIONER:
         return Refuse(
-            f"{told} is {phase}: StorageClass {name_of(storage_class)} makes no volumes ({_NO_PROVISIONER}), and only "
-            "Kubernetes' scheduler chooses one that exists: name a PersistentVolume in the claim's volumeName"
+            f"{told} is {phase}: StorageClass {name_of(storage_class)} does not provision volumes "
+            f"({_NO_PROVISIONER}), and only kube-scheduler selects an existing one: name a PersistentVolume in the "
+            "claim's volumeName"
         )
-    waits = f"{told} is {phase}: provisioner {maker} has not made its volume yet"
+    waits = f"{told} is {phase}: provisioner {maker} has not created its volume yet"
     if storage_class.get("volumeBindingMode") != "WaitForFirstConsumer":
         return Await(waits)
     selected = annotations_of(claim).get(SELECTED_NODE)

@@ -88,11 +88,11 @@ def towards_claim(wanted: Wanted, snapshot: Obj | None, donors: list[Donor], now
     well = [donor for donor in donors if not donor.user.lost and not is_terminating(donor.claim)]
     master = next((donor for donor in well if donor.user.role == PROMOTED), None)
     if master is None:  # nobody knows whose data the set goes on with
-        return "it is made of a snapshot once another instance of its set is promoted"
+        return "it will be created from a snapshot once another instance of its set is promoted"
     if snapshot is None:
         return _take(wanted, next((donor for donor in well if _is_fit(donor.user)), master).claim)
     if not wanted.is_ours(snapshot):
-        return f"{wanted.told} is not of hamgr's making: delete it, or make the claim yourself"
+        return f"{wanted.told} was not created by hamgr: delete it, or create the claim yourself"
     if is_terminating(snapshot):
         return f"an earlier {wanted.told} is still being deleted"
     if stale := _why_stale(wanted, snapshot, now):
@@ -102,9 +102,9 @@ def towards_claim(wanted: Wanted, snapshot: Obj | None, donors: list[Donor], now
     # Only now: in the hours that it may take, the instance of its source is restarted now and then.
     source = next((d.claim for d in donors if (name_of(d.claim), uid_of(d.claim)) == source_of(snapshot)), None)
     if source is None:
-        return Discard(f"{wanted.told} is recreated: no instance runs on the claim that it was made of", snapshot)
+        return Discard(f"{wanted.told} is recreated: no instance runs on its source claim", snapshot)
     claim = new_claim(wanted.claim, {LABEL_CLUSTER: wanted.cluster}, snapshot, source)
-    return Create(f"it is being made of {wanted.told}", claim)
+    return Create(f"it is being created from {wanted.told}", claim)
 
 
 def _is_fit(user: Peer) -> bool:
@@ -113,9 +113,9 @@ def _is_fit(user: Peer) -> bool:
 
 def _take(wanted: Wanted, source: Obj) -> Create | str:
     if not source["spec"].get("storageClassName"):
-        return f"claim {name_of(source)} has no StorageClass by which one like it could be made: make it yourself"
+        return f"claim {name_of(source)} has no StorageClass to provision a copy with: create the claim yourself"
     snapshot = new_snapshot(wanted.snapshot, {LABEL_CLUSTER: wanted.cluster}, wanted.snapshot_class, source)
-    return Create(f"{wanted.told} of claim {name_of(source)} is being made for it", snapshot)
+    return Create(f"{wanted.told} of claim {name_of(source)} is being created for it", snapshot)
 
 
 def _why_stale(wanted: Wanted, snapshot: Obj, now: float) -> str:

@@ -32,7 +32,7 @@ def why_not_departed(ctx: ActionContext, pod: Obj | None, never_bound: str = "")
     lingering = cache.get(POD, name, namespace)
     known = lingering is not None and uid_of(lingering) != never_bound
     if lingering is not None and known and is_ours(lingering, ctx.cluster, ctx.name):
-        return "its end has not been seen yet"
+        return "its termination is not confirmed yet"
     if pod is None or _end_was_seen(ctx):
         return ""
     if waits := why_it_may_start(ctx):
@@ -56,7 +56,7 @@ def why_it_may_start(ctx: ActionContext) -> str:
     if let_go is None:
         reported = in_use(ask_for(ctx, NODE, ctx.node) or {})
         let_go = all(disk.unique_name not in reported for disk in _volumes_left(ctx, last)[0])
-    return "" if let_go else f"the kubelet of {ctx.node} has not let go of UID {uid_of(last)} yet"
+    return "" if let_go else f"the kubelet of {ctx.node} has not released UID {uid_of(last)} yet"
 
 
 def why_it_may_write(ctx: ActionContext, pod: Obj | None, *, is_master: bool) -> str:

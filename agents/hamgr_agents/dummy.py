@@ -25,11 +25,11 @@ class DummyAgent(Agent):
     metadata: ClassVar[Metadata] = Metadata(
         name="dummy",
         version="1.0",
-        shortdesc="Pretends to run something",
-        longdesc="Keeps a state and nothing else. It can be told to be slow and to fail.",
+        shortdesc="Simulates a resource, for tests",
+        longdesc="Only records whether it is started. Its actions can be delayed or made to fail.",
         parameters=(
             Parameter("state", "Directory that keeps the state in files. Default: in memory.", unique=True),
-            Parameter("fake", "Changed to see what a change of parameters causes", default="dummy"),
+            Parameter("fake", "Unused value, for testing parameter changes", default="dummy"),
             Parameter("op_sleep", "How long each action takes", type="duration", default="0", reloadable=True),
             Parameter("fail_on", "Actions that fail, separated by spaces, such as start or monitor", reloadable=True),
             Parameter("fail_nodes", "Nodes on which they fail. Default: all.", reloadable=True),
@@ -125,7 +125,7 @@ class DummyAgent(Agent):
         pause = threading.Event()
         while ctx.clock() < done_at:
             if ctx.over():
-                raise ActionTimeout(f"{action} of {ctx.instance or ctx.resource} takes longer than it may")
+                raise ActionTimeout(f"{action} of {ctx.instance or ctx.resource} timed out")
             pause.wait(_SLICE_S)
         nodes = ctx.text("fail_nodes").split()
         if action in ctx.text("fail_on").split() and (not nodes or ctx.node in nodes):

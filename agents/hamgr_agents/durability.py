@@ -24,7 +24,7 @@ def risks(pod: Obj, flush_log: int, binlog_unsynced: int, datadir: str) -> Itera
     if flush_log in (0, 2):
         yield f"innodb_flush_log_at_trx_commit is {flush_log}, which syncs once a second: set it to 1"
     elif flush_log == 1 and binlog_unsynced:  # 3 syncs the commit as well, and not only its preparation
-        yield "its recovery takes back what the binary log has lost: set sync_binlog to 1"
+        yield "crash recovery rolls back transactions missing from the binary log: set sync_binlog to 1"
 
 
 def _is_kept(pod: Obj, directory: PurePosixPath) -> bool:

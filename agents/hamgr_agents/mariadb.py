@@ -66,24 +66,22 @@ _IN_VAIN_S = 10  # for a server to end that will hardly do so by itself
 _AILING = (5, 1037, 1038, 1041, 1047, 1053, 1135, *range(1152, 1162), 1927)
 
 SQL_PARAMETERS = (
-    Parameter("user", "Account that monitors", default="root", reloadable=True),
+    Parameter("user", "MariaDB account used for monitoring", default="root", reloadable=True),
     Parameter("secret", "Secret with its password", reloadable=True),
     Parameter("secret_key", "Key of the password in the Secret", default="password", reloadable=True),
     Parameter("sql_port", "Port of the server. Default: port, else 3306.", type="integer", reloadable=True),
-    Parameter(
-        "sql_timeout", "Longest wait for one answer of the server", type="duration", default="3s", reloadable=True
-    ),
+    Parameter("sql_timeout", "Timeout of one query", type="duration", default="3s", reloadable=True),
     Parameter(
         "write_probe",
-        "Also write a row of table hamgr.probe in each monitor; in a set, on the promoted instance. It notices a disk "
-        "that takes no writes.",
+        "Also write a row to table hamgr.probe in each monitor; in a set, on the promoted instance. This detects a "
+        "disk that no longer accepts writes.",
         type="boolean",
         default="true",
         reloadable=True,
     ),
     Parameter(
         "write_timeout",
-        "A disk on which that row has not arrived for so long counts as hung: its node is fenced.",
+        "Timeout of the write probe. After it, the disk counts as hung and its node is fenced.",
         type="duration",
         default="8s",
         reloadable=True,
@@ -91,8 +89,8 @@ SQL_PARAMETERS = (
 )
 _READY_BY = Parameter(
     "ready_by",
-    "What completes a start. sql: the server's first answer, without waiting for the next readiness probe of any "
-    "container. That brings clients sooner only through a Service without selector.",
+    "How hamgr decides that startup has finished. sql: at the server's first answer, without waiting for the next "
+    "readiness probe of any container. Clients connect sooner only through a Service without a selector.",
     type="select",
     default="probe",
     choices=("probe", "sql"),
@@ -116,7 +114,7 @@ _WHY_LOCKED = (
     "a session holds a lock, such as FLUSH TABLES WITH READ LOCK or BACKUP STAGE; find it with SHOW PROCESSLIST"
 )
 _WELL = Answer(heard=True, unprobed="")
-_NAME_AN_ACCOUNT = "the parameters user, secret and secret_key say how hamgr logs in"
+_NAME_AN_ACCOUNT = "check the parameters user, secret and secret_key"
 _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_probe: false"
 
 # The binary log is for what others are to know: the row is nobody's business, and must not wait for a replica either.
@@ -145,11 +143,11 @@ class MariaDbAgent(PodAgent):
     metadata: ClassVar[Metadata] = Metadata(
         name="mariadb",
         version="1.0",
-        shortdesc="Runs one MariaDB server in a pod and asks it in SQL",
+        shortdesc="Runs one MariaDB server in a pod and monitors it with SQL queries",
         longdesc=(
-            "A pod as the pod agent runs it, that is started when it answers a query and monitored by queries.\n"
-            "The password is the template's MARIADB_ROOT_PASSWORD or MYSQL_ROOT_PASSWORD (a value, a secretKeyRef, "
-            "envFrom, or NAME_FILE in a mounted Secret), unless secret and secret_key name another."
+            "Runs a pod like the pod agent. It counts as started when it answers a query, and is monitored by "
+            "queries.\nThe password is the template's MARIADB_ROOT_PASSWORD or MYSQL_ROOT_PASSWORD (a value, a "
+            "secretKeyRef, envFrom, or NAME_FILE in a mounted Secret), unless secret and secret_key name another."
         ),
         parameters=(*PARAMETERS, *SQL_PARAMETERS, _READY_BY, _CHECK_DURABILITY),
         actions=ACTIONS,
@@ -169,7 +167,7 @@ class MariaDbAgent(PodAgent):
         where = f"MariaDB in pod {name_of(pod)}"
         login, unread = self._some_login(ctx, pod)
         if isinstance(unread, Unavailable):
-            return Answer(remark=f"{where} is not asked in SQL: {_sentence(unread)}")
+            return Answer(remark=f"{where} is not monitored with SQL: {_sentence(unread)}")
         try:
             with Session(login) as session:
                 writes = ctx.flag("write_probe") and self.takes_writes(session)
@@ -182,7 +180,7 @@ class MariaDbAgent(PodAgent):
                     return Answer(broken=f"{told}, and waits for a disk that does not answer", hangs=True, heard=True)
                 return Answer(degraded=f"{told}: it takes no new clients", heard=True)
             if not (is_silence(error) or code in _AILING or _BROKEN.search(text)):
-                why = f"hamgr cannot ask {where}: {_sentence(unread) if unread else text}"
+                why = f"hamgr cannot query {where}: {_sentence(unread) if unread else text}"
                 return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
             return Answer(trouble=f"{where} does not answer: {text}", heard=not is_silence(error))
         return replace(self._write(ctx, login, where) if writes else _WELL, attributes=attributes)
@@ -290,7 +288,7 @@ class MariaDbAgent(PodAgent):
         bound = max(min(ctx.seconds("write_timeout"), ctx.left_s()), _SHORTEST_S)
         has_its_time = bound >= min(ctx.seconds("write_timeout"), ctx.timeout_s / 2)  # or Kubernetes has had it
         locked = f"{where} at {login.host} is locked"
-        hung = f"{where} answers, but its disk does not: no write has come back within {bound:g} s"
+        hung = f"{where} answers, but its disk does not: no write has completed within {bound:g} s"
         try:
             with writing(replace(login, bound_s=bound), access(ctx).kube.admit, _TURN_S) as session:
                 session.run(_NO_LONG_LOCKS)
@@ -392,7 +390,7 @@ def _judge_write(error: Exception, where: str) -> Answer:
         return Answer(degraded=f"{where} cannot write, since its disk is full: {text}", heard=True)
     if _BROKEN.search(text):
         return Answer(broken=f"{where} cannot write to its disk: {text}", heard=True)
-    why = f"{where} did not write hamgr's row: {text}"
+    why = f"{where} failed the write probe: {text}"
     return Answer(remark=why, heard=True, unprobed=None if code in _PASSING else f"{why}; {_LET_IT_WRITE}")
 
 

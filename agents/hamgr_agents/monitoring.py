@@ -110,7 +110,7 @@ class Patience:
             why = answer.trouble or judged.why
             return replace(sick, reason=f"{why}; {sick.reason}", attributes=ailing(ctx, why), heard=answer.heard)
         if judged.state is PodState.CUT_OFF and kubelet:
-            why = f"{judged.why}, and its kubelet cannot change that: {kubelet}"
+            why = f"{judged.why}, and its kubelet cannot recover it: {kubelet}"
             return self._given_up(ctx, pod, replace(answer, broken=why))
         if judged.state not in (PodState.READY, PodState.CUT_OFF):
             answer = Answer(trouble=judged.why)
@@ -192,5 +192,5 @@ def sick_disk(ctx: ActionContext, pod: Obj) -> ActionResult | None:
         why = f"{pv}, the disk of claim {claim}, {view.trouble}"
         if view.read_only:
             return ActionResult(Ocf.ERR_GENERIC, why)
-        return ActionResult(Ocf.DEGRADED, f"{why}; free some of it, or enlarge the claim")
+        return ActionResult(Ocf.DEGRADED, f"{why}; free some space, or enlarge the claim")
     return None

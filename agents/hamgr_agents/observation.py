@@ -140,15 +140,17 @@ def why_held(ctx: ActionContext, volume: Volume, node: str) -> str:
         return ""
     if not attach_required(access(ctx).kube, volume.driver):  # the kubelet's report names attachable volumes only
         return (
-            f"driver {volume.driver} attaches nothing, so only the hamgrd on {node} can say that {volume.pv} is "
-            "unmounted there, and it has not"
+            f"driver {volume.driver} does not attach volumes, so the hamgrd on {node} must confirm that {volume.pv} "
+            "is unmounted there, and it has not"
         )
     try:
         current = access(ctx).kube.get(NODE.path(node))
     except NotFound:
-        return f"node {node} is unknown to Kubernetes, so nobody can say whether it still mounts {volume.pv}"
+        return f"node {node} is unknown to Kubernetes, so hamgr cannot check whether it still mounts {volume.pv}"
     if volume.released_mark in in_use(current):
-        return f"a fence has taken {volume.pv} from {node}, whose kubelet has not reported since that it is unmounted"
+        return (
+            f"a fence has detached {volume.pv} from {node}, whose kubelet has not reported since that it is unmounted"
+        )
     if volume.unique_name not in in_use(current):
         return ""
     if said is False:
@@ -181,7 +183,10 @@ def why_not_gone(ctx: ActionContext, pod: Obj, volumes: Sequence[str]) -> str:
         return ""
     if said is False:
         return f"processes or mounts of UID {uid_of(pod)} are still there, says the hamgrd on {ctx.node}"
-    return f"only the hamgrd on {ctx.node} can say that nothing runs of UID {uid_of(pod)}, which wrote to {volumes[0]}"
+    return (
+        f"the hamgrd on {ctx.node} must confirm that no process is left of UID {uid_of(pod)}, which wrote to "
+        f"{volumes[0]}"
+    )
 
 
 def clearing(ctx: ActionContext, disks: Disks, owner: Owner = None) -> Callable[[], Due | None]:
@@ -225,7 +230,7 @@ def settle(
     whoever leads then. Raises ActionTimeout with the last text, KubeError for what waiting does not cure.
     """
     cache = access(ctx).cache
-    reason, conflicts, is_news = "it had not begun", 0, False
+    reason, conflicts, is_news = "it had not started", 0, False
     while not ctx.over():
         before = watched()
         try:

@@ -29,24 +29,24 @@ PARAMETERS = (
     ),
     Parameter(
         "template_from",
-        "Existing workload whose template is used. deployment/NAME or statefulset/NAME, scaled to 0; of a StatefulSet, "
-        "its first pod: with the claims TEMPLATE-NAME-0, its host name NAME-0 and subdomain; variables that ask for "
-        "the pod's name or index get NAME-0 and 0. Instance N of a "
-        "globally-unique clone is the pod N of the StatefulSet; those of other clones have no such host name.",
+        "Existing workload whose template is used. deployment/NAME or statefulset/NAME, scaled to 0. For a "
+        "StatefulSet, hamgr runs its first pod, with the claims TEMPLATE-NAME-0, the host name NAME-0 and the "
+        "subdomain; variables that refer to the pod's name or index get NAME-0 and 0. Instance N of a globally-unique "
+        "clone is pod N of the StatefulSet; instances of other clones have no such host name.",
     ),
-    Parameter("image", "Image of a pod of one container, instead of a template"),
+    Parameter("image", "Image of a single-container pod, instead of a template"),
     Parameter("port", "TCP port that container serves, probed for readiness", type="integer"),
     Parameter("claim", "Claim that container mounts at mount_path"),
     Parameter("mount_path", "Where that container mounts the claim"),
     Parameter(
         "shared_claims",
-        "Claims that other resources' pods write to as well, separated by commas. Only for access mode ReadWriteMany: "
-        "of any other, whatever is said here, one pod at a time is started.",
+        "Comma-separated claims that other resources' pods also write to. Applies only to access mode ReadWriteMany: "
+        "with any other mode, hamgr starts one pod at a time.",
         reloadable=True,
     ),
     Parameter(
         "restart_grace",
-        "Time for the kubelet to restart a crashed container in place. Only after that the cluster recovers the pod.",
+        "Time for the kubelet to restart a crashed container in place. After it, hamgr recovers the pod.",
         type="duration",
         default="10s",
         reloadable=True,
@@ -54,7 +54,8 @@ PARAMETERS = (
     Parameter(
         "park",
         "Keep a parked pod on the node that would take over. It waits there for the volume, which saves seconds. "
-        "Only with drivers in fencing.drivers: Kubernetes may start it without asking for a proof.",
+        "Applies only to drivers in fencing.drivers, because Kubernetes may start the pod as soon as the volume is "
+        "detached.",
         type="boolean",
         default="true",
         reloadable=True,
@@ -78,8 +79,8 @@ class PodAgent(PodRollout):
         version="1.0",
         shortdesc="Runs one pod on one node",
         longdesc=(
-            "Creates a pod bound to the node where the resource is active, waits until it is ready, and ends it "
-            "gracefully: it counts as stopped when its kubelet has confirmed that."
+            "Creates a pod bound to the node where the resource is active and waits until it is ready. A stop deletes "
+            "the pod gracefully and completes when the kubelet confirms its termination."
         ),
         parameters=PARAMETERS,
         actions=ACTIONS,

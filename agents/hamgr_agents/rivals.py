@@ -45,7 +45,7 @@ class Rival:
     @property
     def with_advice(self) -> str:
         """The same words, and what to do about one that stays."""
-        return str(self) if self.leaving else f"{self}; end that one first"
+        return str(self) if self.leaving else f"{self}; stop that pod first"
 
 
 def rivals(

@@ -72,15 +72,15 @@ class ServiceAgent(Agent):
         shortdesc="Sends a Service's clients to the active pod",
         longdesc=(
             "Labels the pod of another resource on this node as the active one and waits until the Service's "
-            "endpoints show it. The Service must select hamgr.io/role: active, or no pods at all: then its endpoints "
-            "are made here, and clients do not depend on Kubernetes' controller manager.\n"
-            "With role unpromoted it labels the instances of a promotable set that may serve reads, on whatever node. "
-            "That Service must select hamgr.io/reads: yes."
+            "endpoints show it. The Service must select hamgr.io/role: active, or have no selector: then hamgr writes "
+            "its endpoints, and clients do not depend on Kubernetes' controller manager.\nWith role unpromoted it "
+            "labels the instances of a promotable set that may serve reads, on any node. That Service must select "
+            "hamgr.io/reads: yes."
         ),
         parameters=(
             Parameter("service", "Name of the Service", required=True, unique=True),
             Parameter(
-                "resource", "Id of the pod's resource, whose clients the Service brings", type="resource", required=True
+                "resource", "Id of the pod resource that receives the Service's traffic", type="resource", required=True
             ),
             Parameter(
                 "role",
@@ -98,10 +98,10 @@ class ServiceAgent(Agent):
             ),
             Parameter("namespace", "Namespace of the Service and the pod", default="default"),
             Parameter("manage", "Create the Service when it is missing", type="boolean", default="false"),
-            Parameter("port", "Port of a Service created here", type="integer", default="3306"),
+            Parameter("port", "Port of the Service, if hamgr creates it", type="integer", default="3306"),
             Parameter(
                 "type",
-                "Type of a Service created here",
+                "Type of the Service, if hamgr creates it",
                 type="select",
                 default="LoadBalancer",
                 choices=("ClusterIP", "NodePort", "LoadBalancer"),
@@ -279,7 +279,7 @@ class ServiceAgent(Agent):
         if not _is_active(pod):
             pod = ask_for(ctx, POD, name, namespace)
         if pod is None or not _is_active(pod):
-            why = _no_master(ctx, instance) or f"pod {name} is not the one that clients are sent to"
+            why = _no_master(ctx, instance) or f"pod {name} is not the active pod"
             return ActionResult(Ocf.NOT_RUNNING, why)
         if (service := _service(ctx)) is None:
             return _gone(ctx)
@@ -289,7 +289,7 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.DEGRADED, wrong)
         if not is_ready(pod) and waits_for_readiness(service):
             if judge_pod(pod).state is PodState.READY:  # to its own monitor all is well
-                why = f"pod {name} answers, but its readiness probe does not say so, and clients wait for that"
+                why = f"pod {name} answers, but its readiness probe has not passed, so clients cannot reach it"
                 return self._behind(ctx, why, "fix the probe, or give the Service `publishNotReadyAddresses: true`")
             return ActionResult(Ocf.OK, f"pod {name} is not ready, so clients wait")  # its own monitor judges that
         if is_ours_to_lead(service) and (left := left_over(self._known_slices(ctx), namespace, ctx.text("service"))):
@@ -310,7 +310,7 @@ class ServiceAgent(Agent):
         serves = any(endpoint.ready and endpoint.pod_uid == uid_of(pod) for endpoint in shown)
         among = "not the only one among" if serves else "not among"
         why = f"pod {name_of(pod)} is ready and active, but {among} the endpoints of {namespace}/{service} yet"
-        return self._behind(ctx, why, "does Kubernetes' controller manager work?", serves=serves)
+        return self._behind(ctx, why, "check that kube-controller-manager is running", serves=serves)
 
     def _lead_if_active(self, ctx: ActionContext, name: str) -> None:
         """By the pod as it is now: a fence may just have led the clients away."""
@@ -381,7 +381,7 @@ def _monitor_reads(ctx: ActionContext) -> ActionResult:
     if not ctx.interval_ms:
         if RAN_HERE in ctx.meta and _service(ctx) is not None:
             return ActionResult(Ocf.OK)
-        return ActionResult(Ocf.NOT_RUNNING, "it is on no node of its own: a start does no harm")
+        return ActionResult(Ocf.NOT_RUNNING, "it is not bound to a node, so starting it again is safe")
     labeled, service = reads.settle_labels(ctx), _service(ctx)
     if service is None:
         return _gone(ctx)
@@ -425,8 +425,8 @@ def _is_active(pod: Obj | None) -> bool:
 def _told_left(namespace: str, service: str, slices: list[str]) -> str:
     named = " ".join(f"endpointslice/{name}" for name in slices)
     return (
-        f"clients of Service {namespace}/{service} are also sent elsewhere, by what was left when it lost its "
-        f"selector, say, and nobody keeps up to date: `kubectl -n {namespace} delete endpoints/{service} {named}`"
+        f"clients of Service {namespace}/{service} are also sent elsewhere by stale endpoints, possibly left when its "
+        f"selector was removed: `kubectl -n {namespace} delete endpoints/{service} {named}`"
     )
 
 

@@ -85,8 +85,8 @@ def _take(ctx: ActionContext, step: Create | Discard) -> str:
         pass  # by a request of ours whose answer was lost, or of the last leader's
     except NotFound:
         return (
-            f"Kubernetes knows no VolumeSnapshots ({VOLUME_SNAPSHOT.base.removeprefix('/apis/')}): install their "
-            "definitions and the snapshot controller, or make the claim yourself"
+            f"the VolumeSnapshot API is not available ({VOLUME_SNAPSHOT.base.removeprefix('/apis/')}): install its "
+            "CRDs and the snapshot controller, or create the claim yourself"
         )
     except (Forbidden, Invalid) as error:
         return _refused(error)
@@ -115,7 +115,7 @@ def _donors(ctx: ActionContext) -> Iterator[Donor]:
 
 
 def _refused(error: KubeError) -> str:
-    told = f"Kubernetes refuses to have it made of a snapshot: {error.message}"
+    told = f"Kubernetes refuses to create it from a snapshot: {error.message}"
     if not isinstance(error, Forbidden):
         return told
-    return f"{told}; if a right is missing, set the chart's value `snapshots`, or apply config/rbac-snapshots.yaml"
+    return f"{told}; if a permission is missing, set the chart's value `snapshots`, or apply config/rbac-snapshots.yaml"

@@ -279,7 +279,7 @@ class Lingers(TimeoutError):
     """An earlier writing session was told to end, and has not. ``for_s``: since when it is at its last statement."""
 
     def __init__(self, for_s: float) -> None:
-        super().__init__("an earlier session of hamgr's does not end")
+        super().__init__("an earlier hamgr session is still open")
         self.for_s = for_s
 
 
@@ -295,7 +295,7 @@ class _Turns:
         with self._guard:
             turn = self._locks.setdefault((login.host, login.port), threading.Lock())
         if not turn.acquire(timeout=max(wait_s, 0)):
-            raise AtWork(f"another action is still at work on the server at {login.host}:{login.port}")
+            raise AtWork(f"another action is still running on the server at {login.host}:{login.port}")
         try:
             yield
         finally:

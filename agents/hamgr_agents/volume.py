@@ -113,8 +113,8 @@ class VolumeAgent(Agent):
             Parameter("pv", "Name of the PersistentVolume. Only needed for a claim that is not bound yet."),
             Parameter(
                 "snapshot_class",
-                "In a promotable set: the VolumeSnapshotClass by which a claim that does not exist is made of a "
-                "snapshot of another instance's. Without it such a claim is waited for.",
+                "In a promotable set: the VolumeSnapshotClass used to create a missing claim from a snapshot of "
+                "another instance. Without it, hamgr waits for the claim.",
                 reloadable=True,
             ),
         ),
@@ -251,7 +251,7 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.OK, f"{why_none}, so nothing is attached for it")
             for volume in disks:
                 if waiting_for := self._step_towards_detach(ctx, volume):
-                    why = f"{volume.pv} is not proved to be off {ctx.node}"
+                    why = f"{volume.pv} is not confirmed to be detached from {ctx.node}"
                     if hopeless := self._why_no_end(ctx, volume):
                         return ActionResult(Ocf.ERR_GENERIC, f"{why}: {hopeless}")
                     if isinstance(waiting_for, Due):
@@ -278,8 +278,8 @@ class VolumeAgent(Agent):
         if not attach_required(ctx.kube, volume.driver):
             return ActionResult(
                 Ocf.OK,
-                f"driver {volume.driver} has attachRequired: false, so nothing but the node itself can cut it off: "
-                "configure node level fencing",
+                f"driver {volume.driver} has attachRequired: false, so a detach cannot fence it: configure node level "
+                "fencing",
             )
         return ActionResult(Ocf.OK)
 
@@ -332,7 +332,7 @@ class VolumeAgent(Agent):
         selected = annotations_of(claim).get(SELECTED_NODE)
         if isinstance(needed, Await) and selected and wanted_by(ctx).has_made(claim):
             # To fill a volume may take longer than a start has, and is not begun anew for another node.
-            return Await(wanted_by(ctx).waits(f"its volume is being made for node {selected}"))
+            return Await(wanted_by(ctx).waits(f"its volume is being provisioned for node {selected}"))
         return needed
 
     def _step_towards_attached(
@@ -354,7 +354,7 @@ class VolumeAgent(Agent):
                 return why
             return self._refuse(ctx, volume, here, why, foreign=rival.foreign)
         if not attaches:
-            return ActionResult(Ocf.OK, f"driver {volume.driver} attaches nothing: its volumes are only mounted")
+            return ActionResult(Ocf.OK, f"driver {volume.driver} does not attach volumes: they are only mounted")
         if elsewhere is not None:
             if (holder := self._holder(ctx, elsewhere)) is not None:
                 there = f"pod {name_of(holder)} uses it on {elsewhere.node}; stop that first, or fence {elsewhere.node}"
@@ -393,7 +393,7 @@ class VolumeAgent(Agent):
         if standby := next((pod for pod in users if _was_parked(ctx, pod)), None):
             if not is_terminating(standby):  # what waits must not come alive by itself
                 delete_gracefully(access(ctx).kube, standby)
-            return f"parked pod {name_of(standby)} has to go first: {why}"
+            return f"parked pod {name_of(standby)} must be deleted first: {why}"
         if here is not None and not here.leaving and not users:  # or that pod would wait for the disk in its turn
             self._take_back(ctx, volume, here)
             return f"{volume.pv} has to be detached from {ctx.node} again: {why}"
@@ -507,7 +507,7 @@ class VolumeAgent(Agent):
         pod = min(users, key=lambda each: is_foreign(each, ctx.cluster))
         if _was_parked(ctx, pod) and not is_terminating(pod):
             delete_gracefully(access(ctx).kube, pod)
-            return f"pod {name_of(pod)}, which Kubernetes has started by itself, has to go first"
+            return f"pod {name_of(pod)}, which Kubernetes has started by itself, must be deleted first"
         is_ours = not is_foreign(pod, ctx.cluster)
         why = f"pod {name_of(pod)}{'' if is_ours else ', which is not of this cluster,'} still uses it"
         outside = all(_is_no_fault(ctx, volume, each) for each in users)
@@ -520,7 +520,7 @@ class VolumeAgent(Agent):
         if not why or not any(a.node == ctx.node and not a.leaving for a in attachments(access(ctx).kube, volume)):
             return ""
         here = (pod for pod in _users_on(ctx, ctx.node) if _was_parked(ctx, pod))
-        return next((f"pod {name_of(pod)} cannot be ended: {why}" for pod in here), "")
+        return next((f"pod {name_of(pod)} cannot be stopped: {why}" for pod in here), "")
 
     def _users(self, ctx: ActionContext) -> list[Obj]:
         return [pod for pod in _users_on(ctx, ctx.node) if not is_parked(pod)]
@@ -666,7 +666,7 @@ def _doubled(volume: Volume, others: list[Obj]) -> str:
     names = ", ".join(sorted(name_of(pv) for pv in others))
     return (
         f"{volume.pv} is the same disk as PersistentVolume {names} (driver {volume.driver}, handle {volume.handle}): "
-        "Kubernetes takes them for two and attaches both; delete all but one of them"
+        "Kubernetes treats them as two disks and attaches both; delete all but one of them"
     )
 
 

@@ -1,9 +1,9 @@
-# What a cluster has to say of itself stands first; everything else has a default that works.
+# Site-specific values come first; the others have working defaults.
 
 # The cluster's name: all keys in etcd are below /hamgr/CLUSTER/, and all pods carry it as a label.
 cluster: main
 
-# The namespaces that have resources of hamgr's. It gets its rights on pods, claims and Secrets in these alone.
+# The namespaces with managed resources. hamgr gets access to pods, claims and Secrets only in these.
 namespaces: [default]
 
 image:
@@ -33,15 +33,15 @@ etcd:
   # Also for `members: 3`, where another tool makes certificates, or Argo CD renders the chart (it makes new ones each time).
   secret: ""
 
-# More of hamgrd.yaml (docs/reference-options.md), as it is written there.
+# Additional settings, in the format of hamgrd.yaml (docs/reference-options.md).
 settings: {}
 #  times: {member-ttl: 5s}
 
 # hamgrd is in the group root, so that it can enter the kubelet's directories: there it sees disks that are full or read-only, and
-# what a reboot has left. It could also read what other pods on its node have mounted, Secrets too (docs/security.md).
+# volumes left over from a reboot. It could also read what other pods on its node have mounted, Secrets too (docs/security.md).
 lookAtDisks: true
 
-# For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): hamgrd gets that file of its node, and says so if it needs it.
+# For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): mounts the node's boot id file. hamgrd reports when it needs this.
 nodeBootId: false
 
 # Where hamgrd runs: by default on every node that has a kubelet, whatever its taints. In a large cluster choose those of
@@ -50,11 +50,11 @@ nodeSelector: {}
 tolerations:
   - operator: Exists
 resources:
-  # The request is its share of a busy node. At rest it needs a tenth of that; a leader in a failover takes all it can get.
+  # The request is its share of a busy node. When idle it needs a tenth of that; a leader in a failover takes all it can get.
   requests: {cpu: 250m, memory: 128Mi}
   limits: {memory: 512Mi}
 
-# What the Prometheus operator reads: PodMonitor and PrometheusRule. The dashboard is a ConfigMap that Grafana's sidecar finds.
+# A PodMonitor and a PrometheusRule for the Prometheus operator. The dashboard is a ConfigMap that Grafana's sidecar finds.
 monitoring:
   enabled: false
   labels: {}
@@ -68,5 +68,5 @@ networkPolicy:
 # ValidatingAdmissionPolicies: what hamgrd's account may create, and who may use the claims of its databases.
 admissionPolicies: false
 
-# The rights for `snapshot_class` of the agent `volume`, in `namespaces`: to make and delete VolumeSnapshots, and to make claims.
+# Permissions for `snapshot_class` of the agent `volume`, in `namespaces`: create and delete VolumeSnapshots, and create claims.
 snapshots: false

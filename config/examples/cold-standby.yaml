@@ -1,5 +1,5 @@
-# One database, cold standby: nothing of it exists on the other nodes until it is needed there.
-# As mariadb-cluster.yaml, which keeps a parked pod on the node that would take over and is back seconds sooner.
+# One database without a parked pod: its next pod is created only in a failover.
+# mariadb-cluster.yaml keeps a parked pod on the node that would take over, and recovers seconds sooner.
 cluster: sandbox
 nodes: [n1, n2, n3]
 

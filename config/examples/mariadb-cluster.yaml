@@ -7,7 +7,7 @@ namespace: default        # where the claim, the Secret, the Deployment and the 
 nodes: [n1, n2, n3]       # names of Kubernetes nodes, each with a hamgrd
 
 fencing:
-  levels: [volume]        # the old writer's disk is detached at the storage; that is the proof
+  levels: [volume]        # fence by detaching the old writer's disk at the storage
   # drivers: [disk.csi.example.com]   # a CSI driver that detaches at the storage and is not on hamgr's list yet
 
 resources:

@@ -1,5 +1,5 @@
 # The Kubernetes objects of replicated-pair.yaml and replicated-three.yaml: a StatefulSet scaled to 0, whose pods hamgr
-# runs with its claims. One that has served before is taken over with its data: scale it to 0, and keep whenScaled: Retain.
+# runs with its claims. To take over an existing StatefulSet with its data, scale it to 0, and keep whenScaled: Retain.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -134,7 +134,7 @@ spec:
       port: 3306
       targetPort: mysql
 ---
-# `kubectl drain` cordons a node and evicts its pods at once. This has it wait until hamgr has switched over.
+# `kubectl drain` cordons a node and evicts its pods at once. This makes it wait until hamgr has switched over.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

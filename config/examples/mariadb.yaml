@@ -54,7 +54,7 @@ spec:
             - name: mysql
               containerPort: 3306
           # Waits inside the probe for the first answer: a probe each second would find it up to a second later.
-          # With the password, or the server would log a refused login for each probe.
+          # Uses the password, or the server would log a refused login for each probe.
           readinessProbe:
             exec:
               command:
@@ -82,7 +82,7 @@ spec:
   selector:
     app: mariadb
     hamgr.io/role: active
-  publishNotReadyAddresses: true   # the label decides: a kubelet tells of a restart a second after the server answers
+  publishNotReadyAddresses: true   # the label decides: the kubelet reports readiness a second after the server answers
   ports:
     - name: mysql
       port: 3306

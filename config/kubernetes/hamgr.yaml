@@ -129,16 +129,16 @@ kind: ClusterRole
 metadata:
   name: hamgrd
 rules:
-  # What is watched: where pods and volumes are, and who has them.
+  # To watch where pods run and where volumes are attached.
   - apiGroups: [""]
     resources: [pods, nodes, services, persistentvolumes, persistentvolumeclaims]
     verbs: [get, list, watch]
-  # Which Kubernetes cluster this is: etcd's records are about one.
+  # To check that etcd's records belong to this Kubernetes cluster.
   - apiGroups: [""]
     resources: [namespaces]
     resourceNames: [kube-system]
     verbs: [get]
-  # Whether the controller manager has begun since a disk was moved, and so knows where that is.
+  # To check whether kube-controller-manager has started since a disk was moved, and so knows its node.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [kube-controller-manager]
@@ -149,7 +149,7 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [csidrivers, storageclasses]
     verbs: [get]
-  # Attaching, and the fence's detaching; a new leader's stamp (pods have theirs by the Role below).
+  # To attach and detach volumes, and for a new leader to stamp them (the Role below covers pods).
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
     verbs: [get, list, watch, create, patch, delete]
@@ -201,7 +201,7 @@ subjects:
     namespace: hamgr-system
 ---
 # The Lease that names the leader, and the ConfigMap hamgr-status-CLUSTER with status, events and fences for `kubectl
-# hamgr`: for people who look there. Without the rule for configmaps nothing is published.
+# hamgr`. Without the rule for configmaps nothing is published.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -229,7 +229,7 @@ subjects:
     name: hamgrd
     namespace: hamgr-system
 ---
-# One such pair in each namespace that has resources of hamgr's; `default` is that of the example.
+# One such pair in each namespace that has managed resources; `default` is that of the example.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -239,20 +239,20 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [create, patch, delete]
-  # Pods are created without a node, for a scheduler that nobody serves: to bind one is its permission to start.
+  # Pods are created without a node, with an unused schedulerName: hamgr starts one by binding it.
   - apiGroups: [""]
     resources: [pods/binding]
     verbs: [create]
-  # For which node a claim's volume is to be made; hamgr's own finalizer on claims that it manages.
+  # To select the node for a claim's new volume, and to set hamgr's finalizer on managed claims.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [patch]
-  # Whether Kubernetes knows where a disk is: without that, a standby is parked four minutes after each move. And whether
+  # Whether Kubernetes knows where a disk is: without that, a pod is parked four minutes after each move. And whether
   # a kubelet refuses a parked pod its disk after a reboot.
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
-  # Workloads that are scaled to 0 and lend their pod template.
+  # Workloads that are scaled to 0 and provide the pod template.
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
     verbs: [get]
@@ -262,7 +262,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets, configmaps]
     verbs: [get]
-  # Only for agent `service` and Services without a selector, whose endpoints are hamgr's to make.
+  # Only for agent `service` and Services without a selector, whose endpoints hamgr writes.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, create, patch]
@@ -285,7 +285,7 @@ subjects:
     name: hamgrd
     namespace: hamgr-system
 ---
-# While a node fails, everybody else's requests queue at level workload-low; a fence must not stand behind them.
+# While a node fails, other clients' requests queue at level workload-low; a fence must not wait behind them.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:

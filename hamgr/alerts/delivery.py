@@ -36,7 +36,7 @@ def run(program: str, variables: Mapping[str, str], timeout_s: float) -> None:
     try:
         code, _, complaint = call_program(program, "", timeout_s, environment={**variables, "PATH": _PATH})
     except subprocess.TimeoutExpired:
-        raise NotDelivered(f"{program} was not done after {timeout_s:g} s and was killed") from None
+        raise NotDelivered(f"{program} timed out after {timeout_s:g} s and was killed") from None
     except OSError as error:
         raise NotDelivered(f"{program} cannot be run: {error.strerror}") from None
     if code != 0:

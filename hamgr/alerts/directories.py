@@ -57,4 +57,4 @@ class Directories:
         for candidate in candidates:
             if candidate.is_file():
                 return candidate
-        raise NotAllowed(f"there is no {path} on this node: it belongs into {where}")
+        raise NotAllowed(f"there is no {path} on this node: put it in {where}")

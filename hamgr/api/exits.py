@@ -28,20 +28,26 @@ class Exit:
 
 WHEN: Mapping[int, str] = {
     Exit.OK: "done",
-    Exit.ERROR: "the cluster tried and failed (a fence without proof), or a defect of hamgr's",
+    Exit.ERROR: "the operation failed (such as an unconfirmed fence), or an internal error",
     Exit.USAGE: "wrong command line; a question that needs `--yes` where there is no terminal",
     Exit.NO_INPUT: "a file that was named cannot be read",
     Exit.NO_HOST: "there is no such node",
-    Exit.UNAVAILABLE: "etcd or the API server cannot be reached; a fence, a confirmation, a drill or an action by hand "
-    "that is refused for now (a stale view, a node that shows life, a cluster with warnings)",
-    Exit.NO_PERMISSION: "etcd or the API server turned us away: user, password, rights; the cluster file is kept "
-    "in a ConfigMap",
-    Exit.CONFIG: "wrong settings, cluster file, certificates or kubeconfig; another live hamgrd holds this node's "
-    "name; command and leader of versions that do not understand each other; a switchover that constraints would "
-    "take back at once",
+    Exit.UNAVAILABLE: (
+        "etcd or the API server cannot be reached; a fence, confirmation, drill or manual action is refused for now "
+        "(a stale view, a node that is still alive, a cluster with warnings)"
+    ),
+    Exit.NO_PERMISSION: (
+        "etcd or the API server denied access: user, password, permissions; the cluster file is kept in a ConfigMap"
+    ),
+    Exit.CONFIG: (
+        "wrong settings, cluster file, certificates or kubeconfig; another live hamgrd holds this node's name; "
+        "command and leader have incompatible versions; a switchover that constraints would revert at once"
+    ),
     Exit.NO_OBJECT: "there is no such resource, pod or cluster",
-    Exit.TIMEOUT: "no answer in time (20 s; `fence`: `--timeout`). A request that no leader has taken is called off, "
-    "also by Ctrl-C; one that was taken may still be carried out, and the message says so",
+    Exit.TIMEOUT: (
+        "no answer in time (20 s; `fence`: `--timeout`). A request that no leader has taken is canceled, also by "
+        "Ctrl-C; one that was taken may still be carried out, and the message says so"
+    ),
     Exit.INTERRUPTED: "interrupted by Ctrl-C",
 }
 """When a command ends with which code, for docs/reference-cli.md."""

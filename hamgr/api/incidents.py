@@ -20,7 +20,7 @@ _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-pr
 _PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
 _STOPS = ("stop", "demote")
 _DEGRADED = (190, 191)  # exit codes of a monitor: it serves all the same
-_SYNCED = "What an application had synced to its disk before it acknowledged it is there."
+_SYNCED = "Data that an application synced to disk before acknowledging it is intact."
 
 Decision = Mapping[str, Any]
 
@@ -361,8 +361,8 @@ def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> l
     for source in sorted(sources & story.lost.keys()):
         noted = story.lost[source]
         heard = noted.event.data.get("heard_at")
-        noticed = (noted.at, f"{source} was noticed to be lost", False)
-        known.append((heard, f"{source} was last heard", True) if heard else noticed)
+        noticed = (noted.at, f"{source} was detected as lost", False)
+        known.append((heard, f"{source} last responded", True) if heard else noticed)
     for noted in story.of("operation", "ailing"):
         if noted.event.resource in parts:
             known += _seen_to_end(noted)
@@ -509,9 +509,9 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
     if not outages and not story.fences:
         return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
     if unproved:
-        text = f"Not known yet: nothing has proved that {' and '.join(unproved)} cannot write any more."
+        text = f"Not known yet: {' and '.join(unproved)} is not confirmed to have stopped writing."
         return (
-            f"{text} Nothing is started elsewhere before its own disks are proved gone, lest it has two writers.",
+            f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
             False,
         )
     sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
@@ -524,16 +524,16 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
         return of_sets, is_certain
     if not story.fences and not any(map(interrupts, story.decisions)):
         return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
-    why = "the old instance had ended before the next one began"
+    why = "the old instance had stopped before the next one started"
     if proved:
-        why = f"the disk was given to nobody else before {' and '.join(proved)} had provably stopped writing"
+        why = f"the disk was not attached elsewhere before {' and '.join(proved)} was confirmed to have stopped writing"
     return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
 
 
 def _data_of_sets(story: _Story, sets: set[str], outages: Sequence[Outage]) -> tuple[str, bool]:
     """As `_data`, where promoted instances were interrupted: by what the agents have said of their promotions."""
     if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
-        return f"Not known yet: nothing of {' and '.join(down)} is promoted.", False
+        return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
     instances = {decision["resource"] for decision in story.decisions if decision.get("whole") in sets}
     done = (noted for noted in story.of("operation") if noted.task == "promote" and noted.event.level == "info")
     promotions = [noted.event for noted in done if noted.event.resource in instances]

@@ -45,5 +45,5 @@ def unpack(packed: str) -> dict[str, Any]:
     except (zlib.error, TypeError) as error:
         raise ValueError(f"it is damaged: {error}") from None
     if not isinstance(found, dict):
-        raise ValueError("it is no mapping of keys")  # noqa: TRY004
+        raise ValueError("it is not a mapping")  # noqa: TRY004
     return found

@@ -61,7 +61,7 @@ class Request(Generic[A]):
         try:
             found: A = from_value(self.answer, value, strict=False)
         except ValueError as error:
-            text = f"the leader's answer to {self.kind} cannot be read ({error}): its hamgrd is of another version"
+            text = f"the leader's answer to {self.kind} cannot be read ({error}): its hamgrd runs another version"
             raise NotUnderstood(text) from None
         return found
 
@@ -496,9 +496,7 @@ class Reseed(Request[Done]):
     instance: str
 
     verbs = (
-        Verb(
-            "reseed", "Replace a replica's data by a copy of the others'.", "{instance} is being reseeded: hamgr status"
-        ),
+        Verb("reseed", "Replace a replica's data with a fresh copy.", "{instance} is being reseeded: hamgr status"),
     )
 
 
@@ -519,13 +517,13 @@ class Standby(Request[Done]):
     verbs = (
         Verb(
             "standby",
-            "Move everything off a node.",
+            "Put a node in standby: move all resources off it.",
             "{node} is in standby; undo: hamgr unstandby {node}",
             {"on": True},
         ),
         Verb(
             "unstandby",
-            "Let resources onto a node again.",
+            "Take a node out of standby.",
             "{node} can run resources again",
             {"on": False, "anyway": False},
         ),
@@ -560,7 +558,7 @@ class Manage(Request[Overridden]):
         ),
         Verb(
             "unmanage",
-            "Leave a resource as it is, running or not.",
+            "Stop managing a resource, running or not.",
             "{resource} is unmanaged; undo: hamgr manage {resource}",
             {"on": False},
         ),
@@ -738,13 +736,18 @@ def read_request(kind: str, version: int, body: object) -> Request[Any]:
     """A request as the leader takes it from the queue. Raises NotUnderstood."""
     if version > VERSION:
         raise NotUnderstood(
-            f"the request {kind!r} is of version {version} of hamgr's interface, and the leader knows {VERSION}: use "
-            "the `hamgr` of the leader's version, or bring hamgrd up to date on all nodes"
+            f"the request {kind!r} uses version {version} of hamgr's interface, and the leader knows {VERSION}: use "
+            "the `hamgr` of the leader's version, or upgrade hamgrd on all nodes"
         )
     if kind not in KINDS:
-        raise NotUnderstood(f"the leader does not know the request {kind!r}: is it of another version?")
+        raise NotUnderstood(
+            f"the leader does not know the request {kind!r}: it may run another version (`hamgr version`)"
+        )
     try:
         return from_value(KINDS[kind], {} if body is None else body, strict=True)
     except ValueError as error:
-        text = f"the leader does not understand this request ({kind}: {error}): is it of another version?"
+        text = (
+            f"the leader does not understand this request ({kind}: {error}): it may run another version (`hamgr "
+            "version`)"
+        )
         raise NotUnderstood(text) from None

@@ -403,7 +403,7 @@ def _fits(value: object, declared: str) -> bool:
 
 def _decode(cls: type[T], raw: object) -> T:
     if not isinstance(raw, dict):
-        raise ValueError(f"the status document has {raw!r} where a {cls.__name__} belongs")  # noqa: TRY004
+        raise ValueError(f"the status document has {raw!r} where a {cls.__name__} is expected")  # noqa: TRY004
     known: dict[str, Any] = {}
     parts = _PARTS.get(cls, {})
     for name in cls.__match_args__:  # type: ignore[attr-defined]

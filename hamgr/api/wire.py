@@ -27,7 +27,7 @@ def from_value(cls: type[T], value: object, *, strict: bool) -> T:
     key says would be left out; an answer may have more to say than its reader understands.
     """
     if not isinstance(value, Mapping):
-        raise ValueError(f"{value!r} where {cls.__name__} belongs")  # noqa: TRY004
+        raise ValueError(f"{value!r} where {cls.__name__} is expected")  # noqa: TRY004
     known = {item.name: item for item in fields(cls)}  # type: ignore[arg-type]
     if strict and (odd := value.keys() - known):
         raise ValueError(f"there is no {', '.join(sorted(map(repr, odd)))} in {cls.__name__}")

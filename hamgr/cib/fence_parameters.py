@@ -42,7 +42,7 @@ def why_roots(parameter: str, value: str) -> str:
     if is_powerful(parameter):
         return "names what the agent runs or writes as root"
     if not is_open_secret(parameter) and _NO_PLAIN_WORD.search(value):
-        return "has a blank, a leading - or a character of the shell, and agents paste it into command lines"
+        return "contains a space, a leading - or a shell metacharacter, and agents paste it into command lines"
     return ""
 
 

@@ -60,8 +60,8 @@ def _table(*options: Option) -> Mapping[str, Option]:
     return {option.name: option for option in options}
 
 
-_NO_CONTROLLER_TIMES = "there is no election among hamgrds, etcd decides; patience is set under `times` of hamgrd.yaml"
-_NO_SERIES = "hamgr keeps no files of what the scheduler was asked; `hamgr simulate --live` asks it again"
+_NO_CONTROLLER_TIMES = "etcd elects the leader; its timeouts are set under `times` in hamgrd.yaml"
+_NO_SERIES = "hamgr writes no scheduler input files; use `hamgr simulate --live`"
 _NO_SHUTDOWN = "stopping hamgrd on a node stops none of its instances; `hamgr standby NODE` empties a node"
 _NO_REMOTE = "hamgr has no remote nodes and no guest nodes"
 
@@ -75,50 +75,50 @@ HEALTH_STRATEGIES: Mapping[str, Mapping[str, str] | None] = {
 
 # fmt: off
 CLUSTER = _table(
-    Option("batch-limit", INTEGER, "0", TRANSITIONS, "How many actions of a transition may be under way at once; below 1: as many as hamgrd.yaml has `workers`."),
+    Option("batch-limit", INTEGER, "0", TRANSITIONS, "Maximum number of concurrent actions in a transition; below 1: the value of `workers` in hamgrd.yaml."),
     Option("cancel-removed-actions", BOOLEAN, "true", SCHEDULER, "Whether recurring operations that are not configured any more are canceled.", aliases=("stop-orphan-actions",)),
     Option("cluster-delay", DURATION, why_not="actions are not sent over a network to other daemons, so no delay is added to their timeouts"),
     Option("cluster-ipc-limit", INTEGER, why_not="hamgr has no local clients with queues of messages"),
     Option("cluster-name", TEXT, "", SCHEDULER, "The value of the node attribute `#cluster-name` (and `#site-name`) in rules."),
-    Option("cluster-recheck-interval", DURATION, "60s", LOOP, "The scheduler is asked again after so long even when nothing has happened, for rules about dates and failures that expire; 0: never. Pacemaker's default is 15min."),
+    Option("cluster-recheck-interval", DURATION, "60s", LOOP, "Interval at which the scheduler runs without an event, for date rules and expiring failures; 0: never. Pacemaker's default is 15min."),
     Option("concurrent-fencing", BOOLEAN, "false", SCHEDULER, "Whether several nodes may be fenced at once."),
     Option("dc-deadtime", DURATION, why_not=_NO_CONTROLLER_TIMES),
     Option("election-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES),
-    Option("enable-acl", BOOLEAN, why_not="who may do what is said by etcd's and Kubernetes' users and roles (docs/security.md)"),
-    Option("enable-startup-probes", BOOLEAN, "true", SCHEDULER, "Whether it is looked for resources that run before they are started."),
+    Option("enable-acl", BOOLEAN, why_not="access is controlled by the users and roles of etcd and Kubernetes (docs/security.md)"),
+    Option("enable-startup-probes", BOOLEAN, "true", SCHEDULER, "Whether resources are probed before they are started."),
     Option("fence-remote-without-quorum", BOOLEAN, "false", SCHEDULER, "Whether a partition without quorum may fence remote nodes.", why_not=_NO_REMOTE),
-    Option("fencing-action", "reboot|off|poweroff", "reboot", SCHEDULER, "What the scheduler orders to be done to a node that has to be fenced. What is done is said by the fencing level and the device's `action`.", aliases=("stonith-action",)),
+    Option("fencing-action", "reboot|off|poweroff", "reboot", SCHEDULER, "The fencing action that the scheduler requests. The fencing level and the device's `action` determine what is done.", aliases=("stonith-action",)),
     Option("fencing-enabled", BOOLEAN, "true", SCHEDULER, "Whether lost nodes and instances that fail to stop are fenced. Without it two writers are possible.", aliases=("stonith-enabled",)),
-    Option("fencing-max-attempts", INTEGER, why_not="a fence that failed is tried again without end, less and less often; how often in a row is said by a level's `retries`", aliases=("stonith-max-attempts",)),
+    Option("fencing-max-attempts", INTEGER, why_not="a failed fence is retried indefinitely, with backoff; a level's `retries` sets its consecutive attempts", aliases=("stonith-max-attempts",)),
     Option("fencing-reaction", "stop|panic", why_not="a node that is cut off or fenced stops its own instances by `self-fencing` of hamgrd.yaml", aliases=("fence-reaction",)),
-    Option("fencing-timeout", DURATION, "60s", FENCER, "How long one attempt of a fencing level may take that has no `timeout` of its own. A value under a rule does not count.", aliases=("stonith-timeout",)),
-    Option("fencing-watchdog-timeout", DURATION, why_not="level watchdog waits for as long as the node itself has promised, by `self-fencing` of hamgrd.yaml", aliases=("stonith-watchdog-timeout",)),
+    Option("fencing-timeout", DURATION, "60s", FENCER, "Timeout of one attempt of a fencing level without its own `timeout`. A value under a rule is ignored.", aliases=("stonith-timeout",)),
+    Option("fencing-watchdog-timeout", DURATION, why_not="level watchdog takes its waiting time from `self-fencing` in the node's hamgrd.yaml", aliases=("stonith-watchdog-timeout",)),
     Option("join-finalization-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES, aliases=("crmd-finalization-timeout",)),
     Option("join-integration-timeout", DURATION, why_not=_NO_CONTROLLER_TIMES, aliases=("crmd-integration-timeout",)),
     Option("load-threshold", TEXT, why_not="hamgr does not measure the load of nodes; `node-action-limit` and `batch-limit` hold actions back"),
-    Option("maintenance-mode", BOOLEAN, "false", SCHEDULER, "Whether all resources are left as they are, unwatched."),
-    Option("migration-limit", INTEGER, "-1", TRANSITIONS, "How many live migrations may be under way at once from or to one node; below 1: any number."),
-    Option("no-quorum-policy", "stop|freeze|ignore|demote|suicide|fence", "stop", SCHEDULER, "What becomes of resources without quorum.", why_not="without etcd's quorum there is no leader, so nothing is started or stopped, whatever this says; nodes that are cut off stop their instances by `self-fencing` of hamgrd.yaml"),
-    Option("node-action-limit", INTEGER, "0", TRANSITIONS, "How many actions of a transition may be under way at once on one node; below 1: any number."),
-    Option("node-health-base", SCORE, "0", SCHEDULER, "The health that a node has before its attributes are added (strategy progressive)."),
-    Option("node-health-green", COLOR, "0", SCHEDULER, "What `green` in a health attribute counts (strategies progressive and custom)."),
-    Option("node-health-red", COLOR, "-INFINITY", SCHEDULER, "What `red` in a health attribute counts (strategies progressive and custom)."),
-    Option("node-health-strategy", "|".join(("none", *HEALTH_STRATEGIES)), "none", SCHEDULER, "What is made of node attributes whose names begin with `#health`."),
-    Option("node-health-yellow", COLOR, "0", SCHEDULER, "What `yellow` in a health attribute counts (strategies progressive and custom)."),
+    Option("maintenance-mode", BOOLEAN, "false", SCHEDULER, "Whether hamgr stops managing and monitoring all resources."),
+    Option("migration-limit", INTEGER, "-1", TRANSITIONS, "Maximum number of concurrent live migrations from or to one node; below 1: unlimited."),
+    Option("no-quorum-policy", "stop|freeze|ignore|demote|suicide|fence", "stop", SCHEDULER, "What happens to resources when the cluster has no quorum.", why_not="without etcd's quorum there is no leader, so nothing is started or stopped, whatever this says; nodes that are cut off stop their instances by `self-fencing` of hamgrd.yaml"),
+    Option("node-action-limit", INTEGER, "0", TRANSITIONS, "Maximum number of concurrent actions of a transition on one node; below 1: unlimited."),
+    Option("node-health-base", SCORE, "0", SCHEDULER, "A node's base health score, to which its health attributes are added (strategy progressive)."),
+    Option("node-health-green", COLOR, "0", SCHEDULER, "The score of `green` in a health attribute (strategies progressive and custom)."),
+    Option("node-health-red", COLOR, "-INFINITY", SCHEDULER, "The score of `red` in a health attribute (strategies progressive and custom)."),
+    Option("node-health-strategy", "|".join(("none", *HEALTH_STRATEGIES)), "none", SCHEDULER, "How node attributes whose names begin with `#health` affect placement."),
+    Option("node-health-yellow", COLOR, "0", SCHEDULER, "The score of `yellow` in a health attribute (strategies progressive and custom)."),
     Option("node-pending-timeout", DURATION, "0", SCHEDULER, "How long a node may take to join before it is fenced; 0: no limit.", why_not=_NO_CONTROLLER_TIMES),
     Option("pe-error-series-max", INTEGER, why_not=_NO_SERIES),
     Option("pe-input-series-max", INTEGER, why_not=_NO_SERIES),
     Option("pe-warn-series-max", INTEGER, why_not=_NO_SERIES),
     Option("placement-strategy", "default|utilization|minimal|balanced", "default", SCHEDULER, "Whether utilization counts when nodes are chosen, and how."),
-    Option("priority-fencing-delay", DURATION, "0", FENCER, "So much longer the fence of the node waits that carries the more important resources, when more than one has to be fenced."),
+    Option("priority-fencing-delay", DURATION, "0", FENCER, "Extra delay before fencing the node with the higher-priority resources, when several nodes must be fenced."),
     Option("remove-after-stop", BOOLEAN, "false", SCHEDULER, "Whether the record of a resource on a node is deleted once it was stopped there."),
     Option("shutdown-escalation", DURATION, why_not=_NO_SHUTDOWN),
-    Option("shutdown-lock", BOOLEAN, "false", SCHEDULER, "Whether resources wait for the node that was shut down with them.", why_not=_NO_SHUTDOWN),
-    Option("shutdown-lock-limit", DURATION, "0", SCHEDULER, "How long they wait for it; 0: for ever.", why_not=_NO_SHUTDOWN),
+    Option("shutdown-lock", BOOLEAN, "false", SCHEDULER, "Whether resources stay locked to a node that was shut down cleanly.", why_not=_NO_SHUTDOWN),
+    Option("shutdown-lock-limit", DURATION, "0", SCHEDULER, "How long a shutdown lock lasts; 0: no limit.", why_not=_NO_SHUTDOWN),
     Option("start-failure-is-fatal", BOOLEAN, "true", LOOP, "Whether one failed start bans a resource from a node at once; else `migration-threshold` counts."),
     Option("startup-fencing", BOOLEAN, "true", SCHEDULER, "Whether configured nodes that were never seen are fenced before anything is started."),
     Option("stop-all-resources", BOOLEAN, "false", SCHEDULER, "Whether everything is stopped."),
-    Option("stop-removed-resources", BOOLEAN, "true", SCHEDULER, "Whether what runs and is not configured any more is stopped.", aliases=("stop-orphan-resources",)),
+    Option("stop-removed-resources", BOOLEAN, "true", SCHEDULER, "Whether running resources that were removed from the configuration are stopped.", aliases=("stop-orphan-resources",)),
     Option("symmetric-cluster", BOOLEAN, "true", SCHEDULER, "Whether resources may run anywhere; else only where a location constraint allows them."),
     Option("transition-delay", DURATION, why_not="it would delay each failover", aliases=("crmd-transition-delay",)),
 )
@@ -127,22 +127,22 @@ PRIMITIVE = _table(
     Option("allow-migrate", BOOLEAN, "false", SCHEDULER, "Whether the resource is migrated live where its agent can do that."),
     Option("allow-unhealthy-nodes", BOOLEAN, "false", SCHEDULER, "Whether it may run on nodes whose health is bad."),
     Option("container-attribute-target", "host|", "", SCHEDULER, "Of a bundle's primitive: whether its promotion score is kept on the container's host."),
-    Option("critical", BOOLEAN, "true", SCHEDULER, "Whether those that it is colocated with move along when it cannot run where they are."),
-    Option("failure-timeout", DURATION, "10min", SCHEDULER, "After how long a failure is forgotten. Pacemaker's default: never."),
-    Option("is-managed", BOOLEAN, "true", SCHEDULER, "Whether it is started and stopped; else it is only watched."),
-    Option("maintenance", BOOLEAN, "false", SCHEDULER, "Whether it is left as it is, unwatched."),
-    Option("migration-threshold", SCORE, "5", SCHEDULER, "After how many failures on a node it has to leave it. Pacemaker's default: INFINITY."),
+    Option("critical", BOOLEAN, "true", SCHEDULER, "Whether the resources it is colocated with move too when it cannot run on their node."),
+    Option("failure-timeout", DURATION, "10min", SCHEDULER, "Time after which a failure expires. Pacemaker's default: never."),
+    Option("is-managed", BOOLEAN, "true", SCHEDULER, "Whether hamgr starts and stops the resource; otherwise it is only monitored."),
+    Option("maintenance", BOOLEAN, "false", SCHEDULER, "Whether hamgr stops managing and monitoring the resource."),
+    Option("migration-threshold", SCORE, "5", SCHEDULER, "Number of failures on a node after which the resource must move. Pacemaker's default: INFINITY."),
     Option("move-on-cordon", BOOLEAN, "false", LOOP, "Whether a resource or group moves off a cordoned node if another node can run it. Not a Pacemaker option."),
     Option("multiple-active", "block|stop_only|stop_start|stop_unexpected", "stop_start", SCHEDULER, "What is done when it is active on more than one node."),
-    Option("priority", SCORE, "0", SCHEDULER, "Resources of higher priority are kept when not all can run; `priority-fencing-delay` goes by it as well."),
+    Option("priority", SCORE, "0", SCHEDULER, "Resources of higher priority are kept when not all can run; `priority-fencing-delay` uses it as well."),
     Option("remote-addr", TEXT, "", SCHEDULER, "A guest node's address.", why_not=_NO_REMOTE),
     Option("remote-allow-migrate", BOOLEAN, "true", SCHEDULER, "Whether the connection to a guest node may migrate.", why_not=_NO_REMOTE),
     Option("remote-connect-timeout", DURATION, "60s", SCHEDULER, "How long connecting to a guest node may take.", why_not=_NO_REMOTE),
-    Option("remote-node", TEXT, "", SCHEDULER, "The name of the guest node that the resource is.", why_not=_NO_REMOTE),
+    Option("remote-node", TEXT, "", SCHEDULER, "The name of the guest node that the resource provides.", why_not=_NO_REMOTE),
     Option("remote-port", INTEGER, "3121", SCHEDULER, "The port of a guest node.", why_not=_NO_REMOTE),
-    Option("requires", "nothing|quorum|fencing|unfencing", "", SCHEDULER, "What has to be so before it is started: no fence left to do (the default while fencing is on), quorum, or nothing."),
+    Option("requires", "nothing|quorum|fencing|unfencing", "", SCHEDULER, "Precondition for a start: no pending fence (the default while fencing is on), quorum, or nothing."),
     Option("resource-stickiness", SCORE, "100", SCHEDULER, "How much it prefers to stay where it is. Pacemaker's default: 0, of clones 1."),
-    Option("target-role", "Started|Stopped|Unpromoted|Promoted|Slave|Master", "Started", SCHEDULER, "What it should be: Stopped keeps it stopped, Unpromoted keeps a promotable one from being promoted."),
+    Option("target-role", "Started|Stopped|Unpromoted|Promoted|Slave|Master", "Started", SCHEDULER, "The desired role: Stopped keeps the resource stopped, Unpromoted prevents its promotion."),
 )
 
 GROUP = _table(
@@ -152,31 +152,31 @@ GROUP = _table(
 
 CLONE = _table(
     Option("clone-max", INSTANCES, "", SCHEDULER, "How many instances there are; default: one for each node."),
-    Option("clone-min", INTEGER, "0", SCHEDULER, "How many have to run before what is ordered after the clone may start."),
-    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "How many may run on one node, of a globally unique clone. Raised for one with `{instance}` while nodes are missing, or it would be without a master or a replica since no empty node can take an instance."),
-    Option("globally-unique", BOOLEAN, "false", SCHEDULER, "Whether each instance is one of its own."),
-    Option("interleave", BOOLEAN, "false", SCHEDULER, "Whether orders between clones are kept node by node."),
-    Option("notify", BOOLEAN, "false", SCHEDULER, "Whether instances are told before and after what happens to the others."),
+    Option("clone-min", INTEGER, "0", SCHEDULER, "Number of instances that must run before resources ordered after the clone may start."),
+    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "Maximum number of instances of a globally unique clone on one node. For a clone with `{instance}`, hamgr raises it while nodes are missing, or when the set would lack a master or a replica because no empty node can take an instance."),
+    Option("globally-unique", BOOLEAN, "false", SCHEDULER, "Whether each instance has a distinct identity."),
+    Option("interleave", BOOLEAN, "false", SCHEDULER, "Whether order constraints between clones apply per node."),
+    Option("notify", BOOLEAN, "false", SCHEDULER, "Whether instances are notified before and after actions on the other instances."),
     Option("promotable", BOOLEAN, "false", SCHEDULER, "Whether instances can be promoted."),
-    Option("promoted-max", INTEGER, "1", SCHEDULER, "How many are promoted.", aliases=("master-max",)),
-    Option("promoted-node-max", INTEGER, "1", SCHEDULER, "How many are promoted on one node.", aliases=("master-node-max",)),
+    Option("promoted-max", INTEGER, "1", SCHEDULER, "Maximum number of promoted instances.", aliases=("master-max",)),
+    Option("promoted-node-max", INTEGER, "1", SCHEDULER, "Maximum number of promoted instances on one node.", aliases=("master-node-max",)),
 )
 
 OPERATION = _table(
     Option("enabled", BOOLEAN, "true", SCHEDULER, "Whether a recurring operation runs."),
-    Option("interval", DURATION, "0", SCHEDULER, "How often it runs; 0: not by itself. A monitor of the cluster file without one runs as often as its agent advises, else each 10 s."),
-    Option("interval-origin", TEXT, why_not="monitors begin when their resource has been started; `start-delay` puts that off"),
-    Option("on-fail", "ignore|block|demote|stop|restart|fence|standby|restart-container", "", SCHEDULER, "What is done when it fails; default: restart, of a stop fence."),
-    Option("record-pending", BOOLEAN, why_not="hamgr has each operation on record before it begins"),
+    Option("interval", DURATION, "0", SCHEDULER, "How often the operation runs; 0: not recurring. A monitor without an interval in the cluster file uses its agent's default, or 10 s."),
+    Option("interval-origin", TEXT, why_not="monitors begin when their resource has been started; `start-delay` delays them"),
+    Option("on-fail", "ignore|block|demote|stop|restart|fence|standby|restart-container", "", SCHEDULER, "The response to a failure; default: fence for a stop, otherwise restart."),
+    Option("record-pending", BOOLEAN, why_not="hamgr always records an operation before it begins"),
     Option("role", "Started|Stopped|Unpromoted|Promoted|Slave|Master", "", SCHEDULER, "The role in which a recurring operation runs."),
     Option("start-delay", DURATION, "0", EXECUTOR, "How long after its start a recurring operation runs for the first time."),
-    Option("timeout", DURATION, "20s", SCHEDULER, "How long it may take; default: what the agent advises."),
+    Option("timeout", DURATION, "20s", SCHEDULER, "The operation's timeout; default: the agent's."),
 )
 
 ALERT = _table(
-    Option("enabled", BOOLEAN, "true", ALERTS, "Whether it is told anything; `false` of one recipient concerns that one alone."),
-    Option("timeout", DURATION, "30s", ALERTS, "How long its program may run, or delivery to its webhook be tried, for one event."),
-    Option("timestamp-format", TEXT, "%H:%M:%S.%06N", ALERTS, "How `CRM_alert_timestamp` is written, as `date` has it."),
+    Option("enabled", BOOLEAN, "true", ALERTS, "Whether the alert is sent; `false` on a recipient disables only that recipient."),
+    Option("timeout", DURATION, "30s", ALERTS, "Time limit per event for running the program or delivering to the webhook."),
+    Option("timestamp-format", TEXT, "%H:%M:%S.%06N", ALERTS, "The format of `CRM_alert_timestamp`, as for `date`."),
 )
 # fmt: on
 

@@ -72,4 +72,4 @@ def _check_tuple(value: Any, items: tuple[Any, ...], where: str) -> None:
 
 def _expect(holds: bool, value: Any, wanted: str, where: str) -> None:
     if not holds:
-        raise ValueError(f"{where} is {repr(value)[:60]}, where {wanted} belongs")
+        raise ValueError(f"{where} is {repr(value)[:60]}, where {wanted} is expected")

@@ -28,14 +28,14 @@ if TYPE_CHECKING:
 @click.option(
     "--ask-agents",
     is_flag=True,
-    help="Also run the fence agents of this machine for their metadata, and check the devices' parameters by it.",
+    help="Also validate the fence devices' parameters against the metadata of this machine's fence agents.",
 )
 @click.option(
     "--ask-cluster",
     is_flag=True,
-    help="Also have the leader look at the claims and workloads in Kubernetes that the file names.",
+    help="Also have the leader check the claims and workloads that the file names.",
 )
-@click.option("--show", is_flag=True, help="Also list what runs with which operations, defaults filled in.")
+@click.option("--show", is_flag=True, help="Also list each resource's operations, with defaults filled in.")
 @click.pass_context
 def verify(ctx: click.Context, file: Path, ask_agents: bool, ask_cluster: bool, show: bool) -> int:
     """Check a cluster file without changing anything, and without running anything that it names."""
@@ -63,11 +63,11 @@ def verify(ctx: click.Context, file: Path, ask_agents: bool, ask_cluster: bool, 
     required=True,
     help="The cluster file; - is stdin.",
 )
-@click.option("-y", "--yes", is_flag=True, help="Do not ask, whatever it interrupts.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask, even if resources are interrupted.")
 @order_options
 @click.pass_context
 def apply(ctx: click.Context, /, file: Path, yes: bool, output: str, wait_s: float | None) -> int:
-    """Make a cluster file the cluster's configuration; asks on a terminal before anything that runs is interrupted."""
+    """Apply a cluster file. On a terminal, ask before interrupting a running resource."""
     change = Change.of(read_text(file), name_of(file))
     check_file(change)
     store = open_store(target(ctx))

@@ -81,10 +81,12 @@ class Preview:
         """For people; empty: nothing differs."""
         if not self.difference or self.seen is None:
             return self.difference
-        happens = self.happens or "  nothing: what runs goes on as it is"
+        happens = self.happens or "  nothing: running resources are not affected"
         if self.forgets:
             names = ", ".join(self.forgets)
-            happens += f"\nThese overrides go with their resources, and a rollback does not bring them back: {names}"
+            happens += (
+                f"\nThese overrides are removed with their resources, and a rollback does not bring them back: {names}"
+            )
         return f"{self.difference}\n\nWhat would happen now:\n{happens}"
 
     def document(self) -> dict[str, object]:
@@ -141,7 +143,7 @@ def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT,
         question = f"This interrupts {', '.join(found.interrupted)}. Apply it?"
         if not sys.stdin.isatty():
             raise CommandError(
-                f"{question} Say --yes, as there is no terminal to ask on: nothing was applied", Exit.USAGE
+                f"{question} Pass --yes, as there is no terminal to ask on: nothing was applied", Exit.USAGE
             )
         click.confirm(question, abort=True, err=True)
     new = write(store, before, change.text, change.name)
@@ -158,8 +160,14 @@ def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT,
 def _tell(store: Store, cluster_file: ClusterFile, before: Revision | None, new: Revision) -> None:
     """What is in force now, who carries it out, and the way back."""
     leader, status = store.get("leader"), store.get("status")
-    by = f"the leader on {leader.value.get('node')} carries it out" if leader else "no hamgrd leads: the next one will"
+    by = (
+        f"the leader on {leader.value.get('node')} carries it out"
+        if leader
+        else ("there is no leader: the next one will carry it out")
+    )
     undo = f"; undo: hamgr config rollback {before.number}" if before is not None else ""
     click.echo(f"cluster {cluster_file.cluster}: applied as revision {new.number}; {by}{undo}")
     for node in removed_in_use(cluster_file, None if status is None else status.value):
-        click.echo(f"node {node} is not in the file any more and runs something: it is emptied first, as in standby")
+        click.echo(
+            f"node {node} is not in the file any more and still runs resources: it is drained first, as in standby"
+        )

@@ -66,8 +66,8 @@ def parse_cluster_file(text: str, name: str) -> ClusterFile:
 def bundle_notes(cluster_file: ClusterFile) -> list[str]:
     """What a running cluster leaves out of the file."""
     return [
-        f"bundle {name}: a running cluster leaves it out, since hamgr starts no containers on hosts; "
-        "its counterpart is the agent pod (docs/migration.md)"
+        f"bundle {name}: a running cluster ignores it, since hamgr starts no containers on hosts; its counterpart is "
+        "the agent pod (docs/migration.md)"
         for name in cluster_file.bundles
     ]
 

@@ -24,13 +24,13 @@ from hamgr.store.revisions import Revision, current, history, owner
 from hamgr.store.store import Store
 
 _FILE = click.argument("file", type=click.Path(path_type=Path, readable=False))
-_YES = click.option("-y", "--yes", is_flag=True, help="Do not ask, whatever it interrupts.")
+_YES = click.option("-y", "--yes", is_flag=True, help="Do not ask, even if resources are interrupted.")
 _KINDS = {"param": "params", "meta": "meta", "op": "operations"}
 
 
 @click.group()
 def config() -> None:
-    """Show and change the current cluster file; every change says first what it would do."""
+    """Show and change the current cluster file; every change is previewed first."""
 
 
 @config.command()
@@ -139,7 +139,7 @@ def apply(ctx: click.Context, /, file: Path, **how: Any) -> int:
 @order_options
 @click.pass_context
 def edit(ctx: click.Context, /, **how: Any) -> int:
-    """Open the current cluster file in $EDITOR, and apply what comes back."""
+    """Open the current cluster file in $EDITOR, and apply the result."""
     store = open_store(target(ctx))
     try:
         require_ours(store)
@@ -148,7 +148,7 @@ def edit(ctx: click.Context, /, **how: Any) -> int:
         if written is None:
             click.echo("nothing was changed")
             return Exit.OK
-        change = Change.of(written, "what you have edited")
+        change = Change.of(written, "the edited file")
         try:
             return put_in_force(store, change, **how)
         except (CommandError, click.Abort) as error:
@@ -204,7 +204,7 @@ def set_(ctx: click.Context, /, resource: str, changes: tuple[str, ...], **how: 
             kind, *rest = name.split(".", 2 if name.startswith("op.") else 1)
             if not equals or kind not in _KINDS or len(rest) != (2 if kind == "op" else 1):
                 wanted = "param.KEY=VALUE, meta.KEY=VALUE or op.TASK.PROPERTY=VALUE"
-                raise click.UsageError(f"'{change}' is none of {wanted}", ctx)
+                raise click.UsageError(f"'{change}' is not one of {wanted}", ctx)
             try:
                 text = set_value(text, resource, [_KINDS[kind], *rest], value)
             except NoPlace as error:

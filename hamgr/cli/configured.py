@@ -74,7 +74,7 @@ def cluster_options(cib: Cib, now: int) -> tuple[Setting, ...]:
 def meta_settings(cib: Cib, name: str, now: int) -> tuple[Setting, ...]:
     """The meta-attributes of a resource: its own, those of what it is in, the defaults of the file, hamgr's."""
     path = path_to(cib, name)
-    layers = [(FILE if part.id == name else f"{part.id}, which it is in", part.meta) for part in path]
+    layers = [(FILE if part.id == name else f"{part.id}, its parent", part.meta) for part in path]
     layers.append(("defaults of the cluster file", cib.rsc_defaults))
     table = _table_of(path[0]) if path else {}
     return tuple(_settle(option, layers, now) for option in table.values() if not option.why_not)

@@ -115,8 +115,8 @@ def _no_endpoint(named: Path | None, settings: Mapping[str, Any]) -> str:
     """What to do about it: correct the file that was read, or name one."""
     if named is not None or settings:
         return (
-            f"{named or DEFAULT_CONFIG} names no etcd endpoint: it belongs there as `etcd: {{endpoints: "
-            "[https://HOST:2379]}` (`hamgrd --check --config FILE` names every mistake)"
+            f"{named or DEFAULT_CONFIG} names no etcd endpoint: add `etcd: {{endpoints: [https://HOST:2379]}}` "
+            "(`hamgrd --check --config FILE` names every mistake)"
         )
     return (
         f"no etcd endpoint is known: set {ENV_ENDPOINTS}=https://HOST:2379, or name hamgrd's settings file with "
@@ -149,14 +149,14 @@ def _settings(target: Target) -> tuple[Mapping[str, Any], Path]:
     except ConfigError as error:
         raise CommandError(str(error), Exit.CONFIG) from None
     if not isinstance(source.value, dict):
-        raise CommandError(f"{path}: a mapping with the key etcd belongs here", Exit.CONFIG)
+        raise CommandError(f"{path}: expected a mapping with the key etcd", Exit.CONFIG)
     return source.value, path.parent
 
 
 def _other_file(error: OSError) -> str:
     """What to do about a settings file that cannot be read."""
     if isinstance(error, PermissionError):
-        return "ask as a user who may read it (sudo)"
+        return "run as a user who may read it (sudo)"
     return f"name hamgrd's settings file with --config or {ENV_CONFIG}"
 
 

@@ -33,14 +33,14 @@ _TASKS = ("monitor", "start", "stop", "promote", "demote")
 @click.command()
 @click.argument("action", type=click.Choice(_TASKS))
 @click.argument("resource", shell_complete=RESOURCE)
-@click.option("--node", default="", shell_complete=NODE, help="Where  [default: where it runs, or would run]")
+@click.option("--node", default="", shell_complete=NODE, help="The node  [default: where it runs, or would run]")
 @output_option()
 @click.pass_context
 def debug(ctx: click.Context, action: str, resource: str, node: str, output: str) -> int:
-    """Carry out one action of a resource's agent now, and show each step of it.
+    """Run one action of a resource's agent now, and show each step.
 
-    `monitor` changes nothing on record. The others need `hamgr unmanage RESOURCE` before, and are refused wherever the
-    cluster itself would have to do something else first: no second writer comes of them.
+    `monitor` does not change the recorded state. Other actions need `hamgr unmanage RESOURCE` first. To prevent a
+    second writer, they are refused if another action would have to run before them.
     """
     told: list[TracedStep] = []
     store = open_store(target(ctx))
@@ -67,16 +67,18 @@ def _said(action: str, resource: str, answer: Performed) -> str:
 
 @click.command()
 @click.argument("resource", shell_complete=RESOURCE)
-@click.option("--for", "for_s", type=Span(), default="1min", show_default=True, help="For how long, an hour at most.")
+@click.option(
+    "--for", "for_s", type=Span(), default="1min", show_default=True, help="How long to trace; at most one hour."
+)
 @output_option()
 @click.pass_context
 def trace(ctx: click.Context, resource: str, for_s: float, output: str) -> int:
-    """Show what the actions of a resource do, as it happens: requests, answers, questions to the database.
+    """Show a resource's actions live: API requests, responses and database queries.
 
-    It goes on with the next leader when the leader changes. Ctrl-C ends it; secrets are masked.
+    Tracing continues after a leader change. Ctrl-C stops it; secrets are masked.
     """
     if for_s > _LONGEST_S:
-        raise click.BadParameter("an hour is the longest time", ctx, param_hint="'--for'")
+        raise click.BadParameter("the maximum is one hour", ctx, param_hint="'--for'")
     store = open_store(target(ctx))
     until = time.monotonic() + for_s
     try:
@@ -84,7 +86,7 @@ def trace(ctx: click.Context, resource: str, for_s: float, output: str) -> int:
             try:
                 last = follow(store, Trace(resource, round(left_s, 3)), left_s + _GRACE_S, _printer(output, []))
             except LeaderGone as error:
-                click.echo(f"{error}; asking the next one", err=True)
+                click.echo(f"{error}; trying the next leader", err=True)
                 continue
             _printer(output, [])(last)
             break

@@ -41,12 +41,14 @@ class Advice:
 
     def text(self) -> str:
         """For people."""
-        nothing = "nothing" if self.staying else "nothing: what is there serves elsewhere as well, or nothing is there"
-        lines = [f"To empty {self.node} means now:", self.happens or f"  {nothing}"]
+        nothing = "nothing" if self.staying else "nothing: the node is empty, or its resources also serve elsewhere"
+        lines = [f"Effects of draining {self.node} now:", self.happens or f"  {nothing}"]
         if self.staying:
             lines.append(f"{', '.join(self.staying)} would stay there, unmanaged: `hamgr why {self.staying[0]}`")
         for name, why in self.stranded.items():
-            lines.append(f"{name} has no other place: " + "; ".join(f"{node}: {text}" for node, text in why.items()))
+            lines.append(
+                f"{name} can run on no other node: " + "; ".join(f"{node}: {text}" for node, text in why.items())
+            )
         return "\n".join((*lines, *self.foreign, *self.obstacles))
 
     def document(self) -> dict[str, object]:
@@ -103,9 +105,9 @@ def _foreign_pods(store: Store, node: str) -> tuple[str, ...]:
 @output_option()
 @click.pass_context
 def advise(ctx: click.Context, /, node: str, output: str) -> int:
-    """Say what emptying NODE would do, for a drain, a reboot or an upgrade. Changes nothing.
+    """Show what draining NODE would do, before a reboot or an upgrade. Changes nothing.
 
-    Exit code 1: something would run nowhere, could not start, or would stay; or another pod uses a disk there.
+    Exit code 1: a resource would run nowhere, could not start, or would stay; or another pod uses a disk there.
     """
     store = open_store(target(ctx))
     try:
@@ -117,18 +119,18 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
     elif found.staying or found.obstacles:
         click.echo(found.text())
     else:
-        when = " when that pod has ended" if found.foreign else " all the same" if found.stranded else ""
+        when = " when that pod has ended" if found.foreign else " anyway" if found.stranded else ""
         click.echo(f"{found.text()}\nDo it{when}: hamgr drain {node}")
     return Exit.ERROR if found.stranded or found.foreign or found.staying or found.obstacles else Exit.OK
 
 
 @click.command()
 @click.argument("node", shell_complete=NODE)
-@click.option("-y", "--yes", is_flag=True, help="Do not ask, though something has no other place.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask, even if a resource can run on no other node.")
 @click.option(
     "--anyway",
     is_flag=True,
-    help="Also when somebody else's pod or something unmanaged stays there, or its master cannot hand over now.",
+    help="Drain even if a foreign pod or an unmanaged resource stays, or the master cannot switch over now.",
 )
 @click.option(
     "--wait",
@@ -140,7 +142,7 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
     default=f"{USUAL_S:g}s",
     show_default="5min",
     metavar="[TIME]",
-    help="How long at most.",
+    help="Time limit.",
 )
 @output_option()
 @click.pass_context
@@ -158,7 +160,7 @@ def drain(ctx: click.Context, /, node: str, yes: bool, anyway: bool, wait_s: flo
             text = f"{node} would not be empty: {', '.join(found.staying)} would stay. Nothing was changed"
             raise CommandError(f"{text}: `hamgr why {found.staying[0]}`; `--anyway` moves the rest", Exit.UNAVAILABLE)
         if found.stranded:
-            confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Go on?", yes)
+            confirm(f"{', '.join(found.stranded)} will be down until {node} is back. Continue?", yes)
         ask_through(store, Standby(node=node, on=True, anyway=anyway))
         until_rest(store, wait_s, with_starts=False)
         left = _on(node, read_live(store))

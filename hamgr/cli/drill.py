@@ -39,7 +39,7 @@ _TIMES = re.compile(r"(\d{1,2}):(\d{2})-(\d{1,2}):(\d{2})")
 _DEEDS = {
     "pod": "Delete the pod of {}",
     "container": "Kill the container of {}",
-    "leader": "Kill the hamgrd that leads",
+    "leader": "Kill the leader's hamgrd",
     "node": "Fence node {}",
 }
 
@@ -72,16 +72,24 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
 @click.command()
 @click.argument("fault", type=click.Choice(list(_DEEDS)))
 @click.argument("what", required=False, default="", metavar="[RESOURCE|NODE]", shell_complete=NODE_OR_RESOURCE)
-@click.option("--level", default="", help="Of a node: volume, or node for its device  [default: as configured]")
-@click.option("--window", type=Window(), default="10min", show_default=True, help="So long, or between 02:00-04:00.")
-@click.option("-y", "--yes", is_flag=True, help="You know that clients will notice.")
+@click.option(
+    "--level", default="", help="Fencing level for a node: volume, or node to use its device  [default: as configured]"
+)
+@click.option(
+    "--window",
+    type=Window(),
+    default="10min",
+    show_default=True,
+    help="A duration, or a time of day such as 02:00-04:00.",
+)
+@click.option("-y", "--yes", is_flag=True, help="Do not ask before interrupting clients.")
 @output_option()
 @click.pass_context
 def drill(ctx: click.Context, fault: str, what: str, level: str, window: float, yes: bool, output: str) -> int:
-    """Make a fault on purpose, and measure for how long applications are away.
+    """Inject a fault, and measure the downtime of the applications.
 
-    Each application is asked by its own agent all the while: that of a database writes a row. Refused when `hamgr
-    status -s` is not OK, and outside of the window. What came of it stands in `hamgr events`.
+    Each application's agent checks it throughout; a database's agent writes a row. The drill is refused when `hamgr
+    status -s` is not OK, and outside the window. The result is recorded in `hamgr events`.
     """
     _check(ctx, fault, what, level, window)
     until = time.time() + window
@@ -115,11 +123,11 @@ def _document(away: tuple[Away, ...]) -> dict[str, Any]:
 def _check(ctx: click.Context, fault: str, what: str, level: str, window: float) -> None:
     if (fault == "leader") is bool(what):
         wanted = "no target: the current leader is killed" if what else f"a {'node' if fault == 'node' else 'resource'}"
-        raise click.UsageError(f"the fault '{fault}' wants {wanted}", ctx)
+        raise click.UsageError(f"the fault '{fault}' takes {wanted}", ctx)
     if level and fault != "node":
-        raise click.UsageError("--level is about the fault 'node'", ctx)
+        raise click.UsageError("--level applies only to the fault 'node'", ctx)
     if window <= 0:
-        raise CommandError("it is not the time for a drill: --window says when", Exit.UNAVAILABLE)
+        raise CommandError("cannot start a drill outside the time given by --window", Exit.UNAVAILABLE)
 
 
 def _require_whole(store: Store) -> int:
@@ -150,7 +158,7 @@ class _Client:
                 return
         silent = [name for name, serves in last.items() if not serves]
         told = f"{' and '.join(silent)} does not serve" if silent else "no application answers its agent's monitor"
-        raise CommandError(f"no drill: {told}", Exit.UNAVAILABLE)
+        raise CommandError(f"cannot start a drill: {told}", Exit.UNAVAILABLE)
 
     def is_served_since(self, at: float) -> bool:
         """Whether each application has been found serving since then."""
@@ -202,4 +210,4 @@ def _put_on_record(store: Store, text: str, whole: bool) -> None:
     try:
         ask_through(store, EndDrill(text, whole))
     except (StoreError, CommandError) as error:
-        click.echo(f"how it went is not in `hamgr events`: {error}", err=True)
+        click.echo(f"the result could not be recorded in `hamgr events`: {error}", err=True)

@@ -53,12 +53,12 @@ class Wanted:
 
 
 @click.command()
-@click.option("-f", "--follow", is_flag=True, help="Go on with new ones until interrupted.")
-@click.option("-n", "--last", type=click.IntRange(0), help="So many of the past ones  [default: 50; with --since all]")
-@click.option("--since", type=Moment(), metavar="TIME", help="From 2h ago, 03:12, or a date and time on.")
-@click.option("--until", type=Moment(), metavar="TIME", help="Up to then.")
-@click.option("--node", default="", help="Only what concerns this node.")
-@click.option("--resource", default="", help="Only what concerns this resource, the loss of its node included.")
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new events until interrupted.")
+@click.option("-n", "--last", type=click.IntRange(0), help="Number of past events  [default: 50; with --since all]")
+@click.option("--since", type=Moment(), metavar="TIME", help="Start time: 2h (ago), 03:12, or a date and time.")
+@click.option("--until", type=Moment(), metavar="TIME", help="End time.")
+@click.option("--node", default="", help="Only events of this node.")
+@click.option("--resource", default="", help="Only events of this resource, including the loss of its node.")
 @output_option()
 @click.pass_context
 def events(
@@ -73,7 +73,7 @@ def events(
 ) -> int:
     """Show what the cluster decided and why."""
     if follow and until is not None:
-        raise click.UsageError("--follow has no end, --until sets one: choose one of them", ctx)
+        raise click.UsageError("--follow and --until cannot be combined: choose one of them", ctx)
     last = last if last is not None else 50 if since is None else None
     store = open_store(target(ctx))
     try:

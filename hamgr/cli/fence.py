@@ -94,14 +94,17 @@ def fence() -> None:
 @click.option("--level", default="", metavar="LEVEL", help="volume, node, watchdog or manual; default: as configured.")
 @click.option("--reason", default="", help="Recorded with a confirmation.")
 @click.option("--dry-run", is_flag=True, help="Only show the steps that would be taken, and on which objects.")
-@click.option("--confirm", "confirmed", is_flag=True, help="You vouch that this NODE is off; nothing else is done.")
+@click.option("--confirm", "confirmed", is_flag=True, help="Confirm that NODE is off, instead of fencing it.")
 @click.option(
     "--anyway",
     is_flag=True,
-    help="Also against the leader's doubts: its view is stale, the node looks alive, a disk there goes; recorded.",
+    help="Proceed even if the leader's view is stale, the node looks alive or a disk there would be deleted. This is "
+    "recorded.",
 )
 @click.option("-y", "--yes", is_flag=True, help="Do not ask.")
-@click.option("--timeout", type=Seconds(1), default=TIMEOUT_S, show_default=True, help="How long to wait for its end.")
+@click.option(
+    "--timeout", type=Seconds(1), default=TIMEOUT_S, show_default=True, help="How long to wait for the fence to finish."
+)
 @order_options
 @click.pass_context
 def order(
@@ -170,7 +173,7 @@ def follow(store: Store, fence_id: str, timeout_s: float, on_change: Callable[[F
                 inbox.put(change.value)
 
     deadline = time.monotonic() + timeout_s
-    goes_on = f"fence {fence_id} goes on without this command: see `hamgr status` and `hamgr fence history`"
+    goes_on = f"fence {fence_id} continues without this command: see `hamgr status` and `hamgr fence history`"
     watch = store.watch(snapshot, on_store)
     try:
         while True:
@@ -179,7 +182,7 @@ def follow(store: Store, fence_id: str, timeout_s: float, on_change: Callable[[F
             if record.outcome != "pending":
                 return record
     except queue.Empty:
-        raise CommandError(f"not ended within {timeout_s:g} s; {goes_on}", Exit.TIMEOUT) from None
+        raise CommandError(f"not finished within {timeout_s:g} s; {goes_on}", Exit.TIMEOUT) from None
     except KeyboardInterrupt:
         raise CommandError(f"interrupted; {goes_on}", Exit.INTERRUPTED) from None
     finally:
@@ -217,7 +220,7 @@ def _conclude(record: FenceStatus) -> None:
         click.echo(escape_controls(f"hamgr: the fence of {record.target} failed: {record.error}"), err=True)
     if record.outcome == "superseded":
         click.echo(
-            escape_controls(f"hamgr: the fence of {record.target} was not carried through: {record.steps[-1].detail}"),
+            escape_controls(f"hamgr: the fence of {record.target} was not completed: {record.steps[-1].detail}"),
             err=True,
         )
 
@@ -242,7 +245,7 @@ def _refuse_contradictions(ctx: click.Context, *, dry_run: bool, confirmed: bool
     if confirmed and level:
         raise click.UsageError("--confirm is level manual: leave --level out", ctx)
     if reason and not confirmed:
-        raise click.UsageError("--reason is recorded with --confirm, and with nothing else", ctx)
+        raise click.UsageError("--reason applies only to --confirm", ctx)
 
 
 def _vouch(node: str, yes: bool) -> None:
@@ -250,9 +253,11 @@ def _vouch(node: str, yes: bool) -> None:
     if yes:
         return
     if not sys.stdin.isatty():
-        text = f"Is {node} off? If not, two writers will destroy data. Say --yes, as there is no terminal to ask on"
+        text = f"Is {node} off? If not, two writers will destroy data. Pass --yes, as there is no terminal to ask on"
         raise CommandError(text, Exit.USAGE)
-    warning = f"If {node} is still running, two writers will destroy data. Type the node's name to vouch that it is off"
+    warning = (
+        f"If {node} is still running, two writers will destroy data. Type the node's name to confirm that it is off"
+    )
     if click.prompt(warning, default="", show_default=False) != node:
         raise CommandError("that is not the node's name: nothing was done", Exit.USAGE)
 

@@ -49,7 +49,7 @@ def history(ctx: click.Context, what: str, number: int, output: str) -> int:
             fitted("\n\n".join("\n".join(render_fence(as_status(record, all_proofs=True))) for record in chosen))
         )
     else:
-        click.echo(f"{what} was not fenced, as far as the history goes" if what else "nothing was fenced")
+        click.echo(f"{what} was not fenced, according to the fence history" if what else "nothing was fenced")
     return Exit.OK
 
 
@@ -78,7 +78,7 @@ def topology(ctx: click.Context, output: str) -> int:
 @output_option()
 @click.pass_context
 def test(ctx: click.Context, device: str, output: str) -> int:
-    """Ask a device whether it works; nothing is switched."""
+    """Test a fence device without switching any node off."""
     answer = ask(target(ctx), AskDevice(device), DEVICE_TIMEOUT_S)
     if output != TEXT:
         click.echo(as_document(to_value(answer), output))

@@ -25,8 +25,8 @@ _NO_SANDBOX = (
     "checkout and use its .venv/bin/hamgr, or `pip install CHECKOUT/sandbox`"
 )
 _NO_WEB = (
-    "what `hamgr web` needs is not installed here (there is no Python package {missing}): install hamgr with its extra "
-    "`web`, as in `pip install '/path/to/hamgr[web]'`"
+    "the dependencies of `hamgr web` are not installed here (there is no Python package {missing}): install hamgr "
+    "with its extra `web`, as in `pip install '/path/to/hamgr[web]'`"
 )
 
 

@@ -26,10 +26,12 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def handover_options(function: F) -> F:
     for option in (
-        click.option("--timeout", type=Span(), default="10min", show_default=True, help="For each step."),
+        click.option("--timeout", type=Span(), default="10min", show_default=True, help="Time limit for each step."),
         click.option("--dry-run", is_flag=True, help="Print the cluster file and the patches, and change nothing."),
         click.option("-y", "--yes", is_flag=True, help="Do not ask."),
-        click.option("-n", "--namespace", default="", help="The workload's.  [default: that of the kubeconfig]"),
+        click.option(
+            "-n", "--namespace", default="", help="The workload's namespace.  [default: that of the kubeconfig]"
+        ),
     ):
         function = option(function)
     return function

@@ -58,7 +58,7 @@ _WHY_NOT = {"acls": "etcd and Kubernetes have their own users and roles"}
 def import_(cib: Path, cluster: str, output: Path | None, version: str) -> int:
     """Turn a Pacemaker configuration (cibadmin --query; - is stdin) into a hamgr cluster file.
 
-    The file goes to stdout; for each thing that cannot come along, stderr says why.
+    The file goes to stdout; stderr lists what cannot be imported, and why.
     """
     cluster_file, notes = translate(cib, cluster, version)
     text = dump_yaml(cluster_file)
@@ -112,5 +112,5 @@ def _left_behind(cib: Cib, root: Element) -> list[str]:
         if name not in _SECTIONS
     ]
     if any(state.resources or state.attributes for state in cib.node_states):
-        notes.append("status: not imported; hamgr looks for itself at what runs where")
+        notes.append("status: not imported; hamgr probes the resources itself")
     return notes

@@ -25,17 +25,17 @@ from hamgr.store.store import Store
 
 @click.command()
 @click.argument("id", type=int, required=False, metavar="[ID]")
-@click.option("--last", is_flag=True, help="The last one that nobody had asked for. This is the default.")
+@click.option("--last", is_flag=True, help="The last unplanned incident. This is the default.")
 @click.option("--since", type=Moment(), metavar="TIME", help="All since 2h ago, 03:12, or a date and time.")
 @output_option("html")
 @click.pass_context
 def incident(ctx: click.Context, id: int | None, last: bool, since: float | None, output: str) -> int:
-    """Tell what happened: when, why, for how long, what became of the data, what to do next.
+    """Show an incident: its time, cause, downtime, effect on the data, and the next step.
 
-    It is told from recorded events: the day after, too, and whoever leads now. ID is one of those that --since lists.
+    The report is built from recorded events, so it survives a leader change. --since lists the IDs.
     """
     if (id is not None) + last + (since is not None) > 1:
-        raise click.UsageError("ID, --last and --since choose in different ways: give one of them", ctx)
+        raise click.UsageError("ID, --last and --since cannot be combined: give one of them", ctx)
     store = open_store(target(ctx))
     try:
         found, doc = read_incidents(store), published(store)
@@ -72,7 +72,9 @@ def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:
         for one in found:
             if one.id == id:
                 return one
-        known = f"those on record are {', '.join(str(one.id) for one in found[-10:])}" if found else "none is on record"
+        known = (
+            f"recorded incidents are {', '.join(str(one.id) for one in found[-10:])}" if found else "none is recorded"
+        )
         raise CommandError(
             f"there is no incident {id}: {known}; `hamgr incident --since 7d` lists them", Exit.NO_OBJECT
         )
@@ -80,6 +82,4 @@ def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:
     if unasked:
         return unasked[-1]
     more = "; `hamgr incident --since 7d` lists requested changes" if found else ""
-    raise CommandError(
-        f"nothing has happened that nobody had asked for, as far as the record goes{more}", Exit.NO_OBJECT
-    )
+    raise CommandError(f"no unplanned incident is recorded{more}", Exit.NO_OBJECT)

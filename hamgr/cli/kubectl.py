@@ -84,7 +84,7 @@ def parted(arguments: list[str]) -> tuple[dict[str, str], list[str]]:
         elif equals or arguments:
             options[name] = value if equals else arguments.pop(0)
         else:
-            raise ValueError(f"{name} wants a value")
+            raise ValueError(f"{name} needs a value")
     if rest and rest[0] in _ABOUT_WORKLOADS:
         rest += [f"--namespace={options.pop(name)}" for name in ("-n", "--namespace") if name in options]
     return {_OPTIONS[name]: value for name, value in options.items()}, rest

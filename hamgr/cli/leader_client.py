@@ -84,5 +84,5 @@ def confirm(question: str, assumed: bool) -> None:
     if assumed:
         return
     if not sys.stdin.isatty():
-        raise CommandError(f"{question} Say --yes, as there is no terminal to ask on", Exit.USAGE)
+        raise CommandError(f"{question} Pass --yes, as there is no terminal to ask on", Exit.USAGE)
     click.confirm(question, abort=True, err=True)

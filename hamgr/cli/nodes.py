@@ -17,7 +17,7 @@ from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
 
-_LASTING = click.option("--lasting", is_flag=True, help="It stays when the node leaves the cluster.")
+_LASTING = click.option("--lasting", is_flag=True, help="Keep the attribute when the node leaves the cluster.")
 
 
 @click.command()
@@ -33,7 +33,7 @@ def maintenance(ctx: click.Context, /, state: str, node: str, output: str, wait_
 
 @click.group()
 def attribute() -> None:
-    """Read and set the attributes of nodes, which rules go by."""
+    """Read and set the node attributes that rules use."""
 
 
 @attribute.command()

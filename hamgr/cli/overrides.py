@@ -39,8 +39,10 @@ class Ordered:
 
 
 @click.command()
-@click.option("--remove-orphaned", is_flag=True, help="Remove those about resources and nodes that are not configured.")
-@click.option("--remove", metavar="NAME", multiple=True, help="Remove this one; may be given again.")
+@click.option(
+    "--remove-orphaned", is_flag=True, help="Remove the overrides of resources and nodes that are not configured."
+)
+@click.option("--remove", metavar="NAME", multiple=True, help="Remove this override. Repeatable.")
 @output_option()
 @click.pass_context
 def overrides(ctx: click.Context, remove_orphaned: bool, remove: tuple[str, ...], output: str) -> int:

@@ -55,7 +55,7 @@ class Moment(click.ParamType):  # type: ignore[type-arg]  # click 8.1 has no typ
                 text = f"{datetime.now():%Y-%m-%d} {text}"
             return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
         except ValueError:
-            self.fail(f"{value!r} is no time: write 2h for two hours ago, 03:12, or 2026-12-18 03:12:00", param, ctx)
+            self.fail(f"{value!r} is not a time: write 2h for two hours ago, 03:12, or 2026-12-18 03:12:00", param, ctx)
 
 
 class Span(click.ParamType):  # type: ignore[type-arg]  # as above
@@ -74,5 +74,5 @@ class Span(click.ParamType):  # type: ignore[type-arg]  # as above
         except ValueError as error:
             self.fail(str(error), param, ctx)
         if seconds <= 0:
-            self.fail(f"{value!r} would be over at once", param, ctx)
+            self.fail(f"{value!r} would expire immediately", param, ctx)
         return seconds

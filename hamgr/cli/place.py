@@ -31,10 +31,12 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def _options(function: F) -> F:
     for option in (
-        click.option("--lifetime", type=Span(), metavar="DURATION", help="Undo it by itself after 30min, 2h, ..."),
-        click.option("--once", is_flag=True, help="Undo it by itself as soon as it is carried out."),
-        click.option("--promoted", is_flag=True, help="Only the promoted role: promote it there, or not there."),
-        click.option("--anyway", is_flag=True, help="Also when it cannot be carried out now, or leaves no node."),
+        click.option("--lifetime", type=Span(), metavar="DURATION", help="Undo it automatically after 30min, 2h, ..."),
+        click.option("--once", is_flag=True, help="Undo it automatically as soon as it is carried out."),
+        click.option("--promoted", is_flag=True, help="Apply to the promoted role only."),
+        click.option(
+            "--anyway", is_flag=True, help="Proceed even if it cannot be carried out now, or leaves no eligible node."
+        ),
         order_options,
     ):
         function = option(function)
@@ -47,7 +49,7 @@ def _options(function: F) -> F:
 @_options
 @click.pass_context
 def move(ctx: click.Context, /, resource: str, node: str, **given: Any) -> int:
-    """Move a resource to a node, and keep it there until `hamgr clear`. What cannot work is refused."""
+    """Move a resource to a node, and keep it there until `hamgr clear`. An impossible move is refused."""
     return _order(ctx, Move, resource, node, given)
 
 
@@ -118,7 +120,7 @@ def _said(request: Move | Ban, before: str, answer: Constrained) -> str:
     whose = f"the promoted role of {request.resource}" if request.role else request.resource
     what = f"{before}{whose} {'prefers' if isinstance(request, Move) else 'stays off'} {request.node}"
     if request.once:
-        return f"{what} until that is done; then it is undone by itself"
+        return f"{what} until that is done; then it is undone automatically"
     until = f" until {day_and_time(answer.until)[:19]}" if answer.until else ""
     return f"{what}{until} (constraint {answer.constraint}); undo: hamgr clear {request.resource} {request.node}"
 

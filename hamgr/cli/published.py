@@ -33,7 +33,7 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
     except BadConfiguration as error:
         raise CommandError(" ".join(error.message.split()), Exit.CONFIG) from None
     except (Unauthorized, Forbidden) as error:
-        text = f"{error.message}. Who reads it needs the right to get and list configmaps in {namespace}"
+        text = f"{error.message}. You need permission to get and list configmaps in {namespace}"
         raise CommandError(text, Exit.NO_PERMISSION) from None
     except KubeError as error:
         raise CommandError(error.message, Exit.UNAVAILABLE if isinstance(error, Unavailable) else Exit.ERROR) from None

@@ -90,7 +90,7 @@ class Report:
 
 
 @click.command()
-@click.option("--since", type=Moment(), metavar="TIME", help="From 2h ago, 03:12, or a date and time on.")
+@click.option("--since", type=Moment(), metavar="TIME", help="Start time: 2h (ago), 03:12, or a date and time.")
 @click.option(
     "--file",
     type=click.Path(path_type=Path, readable=False),
@@ -118,7 +118,7 @@ def report(ctx: click.Context, since: float | None, file: Path | None, output: s
         click.echo(as_document({"file": str(path), "contents": sorted(made.files), "missing": made.missing}, output))
         return Exit.OK
     for each in made.missing:
-        click.echo(f"not in it: {each}", err=True)
+        click.echo(f"not included: {each}", err=True)
     click.echo(f"{path}: {len(made.files)} files, {path.stat().st_size / 1000:.0f} kB; secrets are masked as ***")
     return Exit.OK
 
@@ -130,7 +130,7 @@ def collect(store: Store, since: float | None, connect: Callable[[], Kube]) -> R
     trouble = _read_secrets(connect, sorted({name for document in documents for name in secrets_named(document)}))
     made = Report(mask_for(kept))
     if trouble:
-        made.missing.append(f"a look at Kubernetes' Secrets, to mask their values: {trouble}")
+        made.missing.append(f"Kubernetes' Secrets, read to mask their values: {trouble}")
     parts: Sequence[tuple[str, Callable[[Store, float, Report], None]]] = (
         ("the status", _status),
         ("events, incidents and fences", _events),
@@ -318,7 +318,10 @@ def _logs(store: Store, since: float, made: Report) -> None:
         made.text(f"logs/{node}.log", "\n".join(log.lines))
     begins = [f"{node} {datetime.fromtimestamp(log.since, UTC):%F %T}" for node, log in found.items()]
     if begins:
-        made.missing.append(f"logs before {', '.join(begins)}: see `journalctl -u {_UNIT}` there")
+        made.missing.append(
+            f"logs before {', '.join(begins)}: see `kubectl logs` of the hamgrd pod there (Helm) or `journalctl -u "
+            f"{_UNIT}` (systemd)"
+        )
     if silent := [node for node in nodes if node not in found]:
         made.missing.append(f"the logs of {', '.join(silent)}: no answer within {_LOGS_S:g} s")
 
@@ -341,16 +344,15 @@ def _journal(_store: Store, since: float, made: Report) -> None:
 
 def _readme(made: Report, cluster: str, since: float | None) -> str:
     begins = (
-        "all that is kept" if since is None else f"since {datetime.fromtimestamp(since, UTC):%Y-%m-%d %H:%M:%S} UTC"
+        "all retained records" if since is None else f"since {datetime.fromtimestamp(since, UTC):%Y-%m-%d %H:%M:%S} UTC"
     )
     missing = "".join(f"- {made.mask(each)}\n" for each in made.missing) or "- nothing\n"
     return (
-        f"hamgr {__version__}, cluster {cluster}, made {datetime.now(UTC):%F %T} UTC: {begins}.\n\n"
-        "Begin with incidents.txt and status.txt. Times are UTC.\n\n"
-        "Masked as ***: what goes by the name of a password, token or key, parameters that agents declare private,\n"
-        "those values wherever else they turn up, private keys, bearer tokens, passwords in URLs. Names of nodes,\n"
-        "resources, users and addresses are in it. Have a look before you send it to somebody.\n\n"
-        f"Not in it:\n{missing}"
+        f"hamgr {__version__}, cluster {cluster}, made {datetime.now(UTC):%F %T} UTC: {begins}.\n\nBegin with "
+        "incidents.txt and status.txt. Times are UTC.\n\nMasked as ***: values named like a password, token or key, "
+        "parameters that agents declare private,\nthose values wherever else they appear, private keys, bearer "
+        "tokens, passwords in URLs. Names of nodes,\nresources, users and addresses are included. Review the archive "
+        f"before you share it.\n\nNot included:\n{missing}"
     )
 
 

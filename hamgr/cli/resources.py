@@ -25,7 +25,7 @@ _NODE = click.option("--node", default="", help="Only on this node.", shell_comp
 @order_options
 @click.pass_context
 def cleanup(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
-    """Forget failures of a resource (default: all) and look again at what is running."""
+    """Clear the failures of a resource (default: all) and probe it again."""
     return _clean(ctx, Cleanup(resource, node), "there were no failures to clean up", **how)
 
 
@@ -36,7 +36,7 @@ def cleanup(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
 @click.pass_context
 def refresh(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
     """Clear the history of a resource (default: all), and probe it on every node."""
-    return _clean(ctx, Cleanup(resource, node, everything=True), "nothing is on record there", **how)
+    return _clean(ctx, Cleanup(resource, node, everything=True), "there is no history to clear", **how)
 
 
 def _clean(ctx: click.Context, request: Cleanup, nothing: str, output: str, wait_s: float | None) -> int:
@@ -66,7 +66,7 @@ def restart(ctx: click.Context, /, resource: str, anyway: bool, output: str, wai
 @output_option()
 @click.pass_context
 def failcount(ctx: click.Context, /, resource: str, node: str, output: str) -> int:
-    """Show how often resources have failed on which node; `failcount reset` forgets it."""
+    """Show how often resources have failed on which node; `failcount reset` clears the counts."""
     if ctx.invoked_subcommand is not None:
         return Exit.OK
     store = open_store(target(ctx))
@@ -85,7 +85,7 @@ def failcount(ctx: click.Context, /, resource: str, node: str, output: str) -> i
         return Exit.OK
     rows = [(one.resource, one.node, one.count, one.threshold or "-", one.last_failure or "-") for one in found]
     title = ("RESOURCE", "NODE", "FAILURES", "LEAVES AT", "LAST")
-    click.echo(table(rows, title) or "nothing has failed, or all of it is forgotten")
+    click.echo(table(rows, title) or "no failures are recorded")
     return Exit.OK
 
 
@@ -95,5 +95,5 @@ def failcount(ctx: click.Context, /, resource: str, node: str, output: str) -> i
 @order_options
 @click.pass_context
 def reset(ctx: click.Context, /, resource: str, node: str, **how: Any) -> int:
-    """Forget failures of a resource (default: all), as `hamgr cleanup` does."""
-    return _clean(ctx, Cleanup(resource, node), "there were no failures to forget", **how)
+    """Clear the failures of a resource (default: all), as `hamgr cleanup` does."""
+    return _clean(ctx, Cleanup(resource, node), "there were no failures to clear", **how)

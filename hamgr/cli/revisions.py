@@ -26,8 +26,8 @@ def require_ours(store: Store) -> None:
     """Raises CommandError when the cluster file is kept in a ConfigMap, which would undo what a command changes."""
     if place := owner(store):
         raise CommandError(
-            f"nothing was changed: the cluster file is kept in ConfigMap {place}. Change it where that comes from (Git,"
-            " by Argo CD or Flux); `hamgr config diff FILE` shows what a change would do",
+            f"nothing was changed: the cluster file is kept in ConfigMap {place}. Change it at its source (Git, by "
+            "Argo CD or Flux); `hamgr config diff FILE` shows what a change would do",
             Exit.NO_PERMISSION,
         )
 

@@ -96,7 +96,7 @@ def _nodes(live: Live) -> Iterator[dict[str, Any]]:
 @output_option()
 @click.pass_context
 def show(ctx: click.Context, resource: str, everything: bool, output: str) -> int:
-    """Show a resource: its agent, parameters, operations, meta-attributes that count, constraints, where it runs."""
+    """Show a resource: its agent, parameters, operations, effective meta-attributes, constraints, where it runs."""
     live = _live(ctx)
     live.require_resource(resource)
     cib = live.cib()
@@ -182,7 +182,7 @@ def constraints(ctx: click.Context, resource: str, output: str) -> int:
 @output_option()
 @click.pass_context
 def options(ctx: click.Context, option: str, everything: bool, output: str) -> int:
-    """Show the cluster's options: the value that counts, and where it is from. With OPTION: that one, explained."""
+    """Show the effective value and the source of each cluster option. With OPTION, explain that option."""
     live = _live(ctx)
     found = configured.cluster_options(live.cib(), live.now)
     if option:
@@ -204,5 +204,5 @@ def _named(option: str) -> Any:
     if known is None:
         raise CommandError(unknown("option", option, CLUSTER), Exit.NO_OBJECT)
     if known.why_not:
-        raise CommandError(f"a running cluster makes nothing of {option}: {known.why_not}", Exit.NO_OBJECT)
+        raise CommandError(f"a running cluster ignores {option}: {known.why_not}", Exit.NO_OBJECT)
     return known

@@ -78,7 +78,7 @@ def _expand_abbreviation(word: str) -> str:
     "--as",
     "decide_as",
     type=click.Choice(VERSIONS),
-    help=f"Whose rules decide. Default: Pacemaker {LATEST} for a CIB, otherwise {NATIVE}.",
+    help=f"The scheduling rules to use. Default: Pacemaker {LATEST} for a CIB, otherwise {NATIVE}.",
 )
 @click.option("--at", metavar="TIME", callback=_nonempty, help="Decide as of this time (ISO 8601).")
 @click.option("--node-up", metavar="NODE", multiple=True, help="As if the node came up. Repeatable.")
@@ -142,7 +142,7 @@ def _moment(text: str) -> int:
 
     moment = parse_date(text)
     if moment is None:
-        raise CommandError(f'"{text}" is no ISO 8601 time', Exit.USAGE)
+        raise CommandError(f'"{text}" is not an ISO 8601 time', Exit.USAGE)
     return moment
 
 

@@ -36,14 +36,14 @@ _NEW_LEADER = "new-leader"
 @click.option("--full", is_flag=True, help="Also node attributes, fail counts, all of the fencing history.")
 @click.option("-s", "--simple", is_flag=True, help="One line for a monitoring system; exit code 0, 1 or 2.")
 @click.option("-w", "--watch", is_flag=True, help="Show it again whenever it changes, until interrupted.")
-@click.option("--interval", type=Seconds(0.1), default=1.0, show_default=True, help="How often --watch looks.")
+@click.option("--interval", type=Seconds(0.1), default=1.0, show_default=True, help="Refresh interval of --watch.")
 @click.pass_context
 def status(ctx: click.Context, output: str, full: bool, simple: bool, watch: bool, interval: float) -> int:
     """Show the cluster: nodes, resources, failures, fencing."""
     views = (("--simple", simple), ("--watch", watch), (f"--output {output}", output != TEXT))
     chosen = [name for name, is_chosen in views if is_chosen]
     if len(chosen) > 1:
-        raise click.UsageError(f"{' and '.join(chosen)} show the cluster in different ways: choose one", ctx)
+        raise click.UsageError(f"{' and '.join(chosen)} cannot be combined: choose one", ctx)
     if watch:
         store = open_store(target(ctx))
         try:
@@ -101,8 +101,8 @@ def _under(leader: object, doc: StatusDoc, store: Store) -> StatusDoc:
     if not node or store.get(MEMBERS + doc.leader) is not None:
         return doc
     text = (
-        f"this is what {doc.leader} wrote, whose hamgrd is gone: {node} leads now, and has not said yet how the "
-        "cluster is (`hamgr events -n 5`)"
+        f"this status was written by {doc.leader}, whose hamgrd is gone: {node} leads now, and has not published a "
+        "status yet (`hamgr events -n 5`)"
     )
     return doc.with_findings((Finding(_NEW_LEADER, text, node=doc.leader), *doc.found))
 
@@ -114,11 +114,15 @@ def _unled(doc: StatusDoc, store: Store) -> StatusDoc:
     members = sorted(key.removeprefix(MEMBERS) for key in store.read(MEMBERS).entries)
     if members:
         why = (
-            f"though hamgrd runs on {', '.join(members)}. One of them leads within seconds, unless none sees the "
-            "Kubernetes API server: `hamgr events -n 5`, `journalctl -u hamgrd -p warning`"
+            f"though hamgrd runs on {', '.join(members)}. One of them leads within seconds, unless none can reach the "
+            "Kubernetes API server: see `hamgr events -n 5`, and `kubectl logs` of a hamgrd pod (Helm) or `journalctl "
+            "-u hamgrd -p warning` (systemd)"
         )
     else:
-        why = "and no hamgrd runs: `systemctl start hamgrd` on the nodes"
+        why = (
+            "and no hamgrd runs: check `kubectl -n hamgr-system get pods` (Helm), or run `systemctl start hamgrd` on "
+            "the nodes (systemd)"
+        )
     text = f"there is no leader, so nothing is decided, moved or fenced, {why}"
     return doc.with_findings((Finding("no-leader", text, CRITICAL), *doc.found))
 
@@ -126,7 +130,7 @@ def _unled(doc: StatusDoc, store: Store) -> StatusDoc:
 def _nothing_there(cluster: str, led: bool) -> str:
     if led:
         return f"the leader of cluster '{cluster}' has not published a status yet: try again in a second"
-    return f"there is nothing about a cluster '{cluster}' in etcd: no hamgrd has led it yet, or its name is another"
+    return f"there is nothing about a cluster '{cluster}' in etcd: no hamgrd has led it yet, or the name is wrong"
 
 
 def _as_document(doc: StatusDoc, led: bool, output: str) -> str:

@@ -101,7 +101,7 @@ def of_age(doc: StatusDoc, now: datetime) -> Iterator[Finding]:
         return
     if age_s > OLD_S:
         text = (
-            f"this status is {age_s:.0f} s old: {doc.leader or 'the leader'} cannot write to etcd or hangs "
-            "(`journalctl -u hamgrd` there), or the clocks differ"
+            f"this status is {age_s:.0f} s old: {doc.leader or 'the leader'} cannot write to etcd or hangs (see "
+            "`kubectl logs` of its hamgrd pod or, with systemd, `journalctl -u hamgrd` there), or the clocks differ"
         )
         yield Finding("status-old", text, CRITICAL)

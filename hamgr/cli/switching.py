@@ -35,7 +35,7 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     began, before, earlier = time.time(), last_status(store), _undone(store)
     answer = ask_through(store, order)
     if output == TEXT:
-        click.echo(f"{answer.instance} on {answer.node} is to be promoted")
+        click.echo(f"{answer.instance} on {answer.node} will be promoted")
     deadline = time.monotonic() + order.timeout_s + _GRACE_S
     done = _promoted(store, answer, deadline, before, earlier)
     if done != answer:
@@ -56,12 +56,12 @@ def switch(store: Store, order: Switchover, output: str) -> tuple[Switched, floa
     while behind := not_in_step(before, last_status(store), base_of(answer.instance)):
         if time.monotonic() >= deadline:
             told = f"{answer.instance} on {answer.node} takes writes, but the set has not fully recovered: {behind}"
-            raise CommandError(f"{told}. `hamgr status` says when it is", Exit.TIMEOUT)
+            raise CommandError(f"{told}. `hamgr status` shows the progress", Exit.TIMEOUT)
         time.sleep(_LOOK_S)
     if trouble := new_trouble(before, last_status(store), answer):
         raise CommandError(f"{answer.instance} on {answer.node} is promoted, but {trouble}", Exit.ERROR)
     if output == TEXT:
-        away = "" if away_s is None else f"; there were none for {away_s:.2f} s at most"
+        away = "" if away_s is None else f"; writes paused for {away_s:.2f} s at most"
         click.echo(f"{answer.instance} on {answer.node} takes writes{away}")
     return answer, away_s
 
@@ -125,7 +125,9 @@ def _promoted(
             return found
         for event in _undone(store) if doc.transition is None else ():
             if event.resource == order.before and event not in earlier:
-                raise CommandError(f"{order.instance} was not promoted, all is as it was: {event.text}", Exit.ERROR)
+                raise CommandError(
+                    f"{order.instance} was not promoted, and the roles are unchanged: {event.text}", Exit.ERROR
+                )
         time.sleep(_LOOK_S)
     return None
 

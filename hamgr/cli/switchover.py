@@ -35,7 +35,7 @@ def switchover(
     except ValueError as error:
         raise CommandError(f"--timeout: {error}", Exit.USAGE) from None
     if accept_loss:
-        confirm("What was acknowledged and is not on that instance will be lost permanently. Go on?", yes)
+        confirm("Acknowledged writes that this instance lacks will be lost permanently. Continue?", yes)
     store = open_store(target(ctx))
     try:
         order = Switchover(resource, node, timeout_s, accept_loss)

@@ -48,8 +48,8 @@ def state_of(granted: bool, standby: bool) -> str:
 @order_options
 @click.pass_context
 def grant(ctx: click.Context, /, ticket: str, yes: bool, output: str, wait_s: float | None) -> int:
-    """Let what needs the ticket run in this cluster."""
-    confirm(f"Grant {ticket}? If another cluster holds it, both will run what needs it.", yes)
+    """Let the resources that need the ticket run in this cluster."""
+    confirm(f"Grant {ticket}? If another cluster holds it, both will run the resources that need it.", yes)
     said = f"{ticket} is granted; undo: hamgr ticket revoke {ticket}"
     return carry_out(ctx, SetTicket(ticket, granted=True), lambda _: said, output, wait_s)
 
@@ -59,7 +59,7 @@ def grant(ctx: click.Context, /, ticket: str, yes: bool, output: str, wait_s: fl
 @order_options
 @click.pass_context
 def revoke(ctx: click.Context, /, ticket: str, output: str, wait_s: float | None) -> int:
-    """Do with what needs the ticket as its loss-policy says; nothing of it starts again."""
+    """Revoke the ticket and apply its loss-policy. Resources that need it do not start again."""
     said = f"{ticket} is revoked; undo: hamgr ticket grant {ticket}"
     return carry_out(ctx, SetTicket(ticket, granted=False), lambda _: said, output, wait_s)
 
@@ -70,6 +70,6 @@ def revoke(ctx: click.Context, /, ticket: str, output: str, wait_s: float | None
 @order_options
 @click.pass_context
 def standby(ctx: click.Context, /, ticket: str, state: str, output: str, wait_s: float | None) -> int:
-    """Stop what needs the ticket gracefully, though it stays granted: before it goes to another cluster."""
+    """Gracefully stop the resources that need the ticket, before moving it to another cluster. It stays granted."""
     said = f"{ticket} is {'in standby' if state == 'on' else 'in use'}; it stays granted"
     return carry_out(ctx, SetTicket(ticket, granted=True, standby=state == "on"), lambda _: said, output, wait_s)

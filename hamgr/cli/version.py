@@ -37,5 +37,5 @@ def version(ctx: click.Context, output: str) -> int:
         other = "" if found == __version__ else " (another version than this command)"
         click.echo(f"hamgrd on {node}: {found}{', leads' if node == leader else ''}{other}")
     if trouble:
-        click.echo(f"the cluster was not asked: {trouble}", err=True)
+        click.echo(f"the cluster could not be queried: {trouble}", err=True)
     return Exit.OK

@@ -43,7 +43,7 @@ def wait_option(function: F) -> F:
 
 
 @click.command()
-@click.option("--timeout", type=Span(), default=f"{USUAL_S:g}s", show_default="5min", help="How long at most.")
+@click.option("--timeout", type=Span(), default=f"{USUAL_S:g}s", show_default="5min", help="Time limit.")
 @output_option()
 @click.pass_context
 def wait(ctx: click.Context, timeout: float, output: str) -> int:
@@ -82,7 +82,10 @@ def until_rest(store: Store, timeout_s: float | None, *, with_starts: bool = Tru
             told = waits
             click.echo(told, err=True)
         if time.monotonic() >= deadline:
-            text = f"still busy after {timeout_s:g} s ({doing}); it goes on: `hamgr status`, `hamgr events`"
+            text = (
+                f"still busy after {timeout_s:g} s ({doing}); the cluster keeps working on it: `hamgr status`, `hamgr "
+                "events`"
+            )
             raise CommandError(text, Exit.TIMEOUT)
         time.sleep(_LOOKS_EVERY_S)
 

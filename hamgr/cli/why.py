@@ -36,7 +36,7 @@ _UNFIT = {
     "standby": "hamgr unstandby {node}",
     "maintenance": "hamgr maintenance off {node}",
     "offline": "bring {node} back",
-    "unclean": "bring {node} back, or see that it can be fenced: hamgr fence --dry-run {node}",
+    "unclean": "bring {node} back, or check that it can be fenced: hamgr fence --dry-run {node}",
 }
 _CIRCUMSTANCES = {
     "target-role": "hamgr enable {whole}",
@@ -53,7 +53,7 @@ _CIRCUMSTANCES = {
 @output_option()
 @click.pass_context
 def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
-    """Say where a resource is, why there, why not elsewhere, and what would change it; of a NODE that one alone."""
+    """Explain where a resource runs, why not elsewhere, and what would change that. With NODE, only for that node."""
     store = open_store(target(ctx))
     try:
         live = read_live(store)
@@ -160,7 +160,7 @@ def _for_order(constraint: str, node: str) -> Iterator[str]:
 @output_option()
 @click.pass_context
 def locate(ctx: click.Context, resource: str, output: str) -> int:
-    """Say on which nodes a resource runs, each on a line of its own; exit code 105: on none."""
+    """Print the nodes on which a resource runs, one per line. Exits with 105 if there are none."""
     store = open_store(target(ctx))
     try:
         live = read_live(store)

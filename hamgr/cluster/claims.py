@@ -31,7 +31,7 @@ def disks_after_their_pods(cib: Cib, agents: Agents) -> Iterator[str]:
     configured = Configured.of(cib)
     for disk, pod in _disks_and_pods(cib, agents):
         if pod in configured.companions(disk)[: configured.place_of(disk)]:
-            yield f"{disk} stands after {pod} in their group, and has to be stopped after it: put it first"
+            yield f"{disk} is listed after {pod} in their group, but must stop last: put it first"
 
 
 def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
@@ -41,8 +41,8 @@ def loose_disks(cib: Cib, agents: Agents) -> Iterator[str]:
         is_grouped = pod in configured.companions(disk)
         if not (is_grouped or all(pod in bound_to(cib, [disk], (kind,)) for kind in (Colocation, Order))):
             yield (
-                f"{pod} uses the claim of {disk}, and cannot move unless that is on its node and started first: have "
-                "both in a group, or give them a colocation and an order"
+                f"{pod} uses the claim of {disk}, which must start first on the same node: put both in a group, or "
+                "give them a colocation and an order"
             )
 
 
@@ -86,8 +86,8 @@ def doubled_parameters(cib: Cib, agents: Agents) -> Iterator[str]:
         if len(ids) > 1:
             where = f" in namespace {within}" if within else ""
             yield (
-                f"resources {listed(ids)} of agent {agent} have the same {name} '{value}'{where}, "
-                "which only one may have: remove all but one"
+                f"resources {listed(ids)} of agent {agent} have the same {name} '{value}'{where}, which must be "
+                "unique: remove all but one"
             )
 
 
@@ -127,14 +127,13 @@ def refused_sharing(cib: Cib, agents: Agents) -> Iterator[str]:
         told = f"the pods of {listed(ids)} all write to claim {'/'.join(claim)}"
         if claim in single:
             yield (
-                f"{told}, the disk of a volume resource, which one pod at a time may have: give each a claim of its "
-                "own, or make one pod of them"
+                f"{told}, the disk of a volume resource, which only one pod may use at a time: give each a claim of "
+                "its own, or merge them into one pod"
             )
         elif silent := [name for name in ids if claim[1] not in declared[name]]:
             yield (
-                f"{told}, and one pod at a time may write to a disk: give each a claim of its own, make one pod of "
-                f"them, or, if its access mode is ReadWriteMany, say `shared_claims: {claim[1]}` "
-                f"({listed(silent)})"
+                f"{told}, and one pod at a time may write to a disk: give each a claim of its own, merge them into "
+                f"one pod, or, if its access mode is ReadWriteMany, set `shared_claims: {claim[1]}` ({listed(silent)})"
             )
 
 

@@ -31,7 +31,7 @@ def to_json(homes: Iterable[tuple[str, str]]) -> list[list[str]]:
 def from_json(value: Any) -> Homes:
     """Read `to_json`'s answer. Raises ValueError."""
     if not isinstance(value, list) or not all(_is_home(entry) for entry in value):
-        raise ValueError("this is no list of namespaces and resources")
+        raise ValueError("not a list of namespaces and resources")
     return frozenset((namespace, resource) for namespace, resource in value)
 
 

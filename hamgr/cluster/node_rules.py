@@ -35,7 +35,7 @@ class NodeRule:
     def from_json(cls, raw: Any) -> NodeRule:
         """Read `to_json`'s answer. Raises ValueError."""
         if not isinstance(raw, list) or len(raw) != 4 or not all(isinstance(part, str) for part in raw):
-            raise ValueError(f"{raw!r} is no rule about a resource and a node")
+            raise ValueError(f"{raw!r} is not a rule about a resource and a node")
         return cls(*raw)
 
     @property

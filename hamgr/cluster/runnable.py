@@ -26,4 +26,6 @@ def _why_not_fenced(file: ClusterFile, primitive: Primitive) -> str:
     config, _ = fencing_config(file.fencing, nodes)
     weak = (each.level for node in nodes for each in config.levels_for(node) if not LEVELS[each.level].proves_node_off)
     advice = "use only the levels node, watchdog and manual"
-    return next((f"fencing level {level} does not end its address or processes: {advice}" for level in weak), "")
+    return next(
+        (f"fencing level {level} does not remove its address or stop its processes: {advice}" for level in weak), ""
+    )

@@ -159,7 +159,7 @@ class ClusterState:
 
     def _load_meta(self, call_id: object, transition: object, cleaned_at: object) -> None:
         if not (_is_counter(call_id) and _is_counter(transition) and _is_counter(cleaned_at)):
-            raise ValueError("call_id and transition are no counters, or cleaned_at is no time")
+            raise ValueError("call_id and transition must be counters, and cleaned_at a time")
         self._call_id, self._transition, self.cleaned_at = call_id, transition, cleaned_at
 
     def _load_node(self, node: str, value: Mapping[str, Any]) -> None:
@@ -167,7 +167,7 @@ class ClusterState:
         membership, fence = MembershipState(value.get("standing", MembershipState.UNSEEN)), value.get("fence")
         configured = _texts(value.get("configured") or {})
         if not (fence is None or isinstance(fence, str)):
-            raise ValueError("its fence is no text")
+            raise ValueError("its fence is not a string")
         self._standing[node], self._settled_fence[node], self._configured[node] = membership, fence, configured
         self._unfenced[node] = str(value.get("unfenced", ""))
         self._states[node] = replace(cluster_state, name=node, resources=self.state(node).resources)
@@ -399,7 +399,7 @@ def _expect(value: Json, kind: type) -> Json:
     """The same value. Raises ValueError when it is of another kind."""
     if type(value) is not kind:
         wanted = "text" if kind is str else "a list" if kind is list else "a mapping"
-        raise ValueError(f"it has {repr(value)[:60]} where {wanted} belongs")
+        raise ValueError(f"it has {repr(value)[:60]} where {wanted} is expected")
     return value
 
 

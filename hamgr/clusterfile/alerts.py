@@ -23,7 +23,7 @@ _WEBHOOK = re.compile(r"(https?://[^\s/]+\S*|file:/[^\0]+)\Z")
 
 def _parameters(sets: Any) -> Any:
     problems: list[Complaint] = [
-        ((index, "values", name), f"'{name}' is no parameter of an alert: lower-case letters, digits and _")
+        ((index, "values", name), f"'{name}' is not a valid alert parameter: use lower-case letters, digits and _")
         for index, entry in enumerate(sets)
         for name in entry.values
         if not PARAMETER.match(name)
@@ -66,10 +66,10 @@ class AlertEntry(Section):
     @model_validator(mode="after")
     def _one_way(self) -> AlertEntry:
         if (self.path is None) == (self.webhook is None):
-            raise wrong("say either path (a program) or webhook (a URL)")
+            raise wrong("give either path (a program) or webhook (a URL)")
         problems: list[Complaint] = []
         if self.path is not None and not _PROGRAM.match(self.path):
-            problems.append((("path",), f"'{self.path}' is no program: write its name, or an absolute one"))
+            problems.append((("path",), f"'{self.path}' is not a program: write its name, or an absolute path"))
         if self.webhook is not None and not _WEBHOOK.match(self.webhook):
             problems.append((("webhook",), "write https://HOST/..., or file:/PATH of a file that holds such a URL"))
         raise_all("AlertEntry", problems)
@@ -78,7 +78,7 @@ class AlertEntry(Section):
 
 def _bounded(alerts: tuple[AlertEntry, ...]) -> tuple[AlertEntry, ...]:
     if (count := sum(max(1, len(alert.recipients)) for alert in alerts)) > MOST_RECIPIENTS:
-        raise wrong(f"these are {count} recipients, and {MOST_RECIPIENTS} can be told at once")
+        raise wrong(f"there are {count} recipients, and the limit is {MOST_RECIPIENTS}")
     return alerts
 
 

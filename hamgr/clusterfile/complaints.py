@@ -58,17 +58,17 @@ def _words(kind: str, detail: Any) -> str:
         allowed = re.findall(r"'([^']*)'", detail["ctx"]["expected"])
         return f"{shown} is not allowed here{instead(str(given), allowed)}"
     wanted = {
-        "string_type": "text belongs here",
-        "tuple_type": "a list belongs here, each entry with a dash before it",
-        "list_type": "a list belongs here, each entry with a dash before it",
-        "dict_type": "a mapping (key: value) belongs here",
-        "model_type": "a mapping (key: value) belongs here",
-        "model_attributes_type": "a mapping (key: value) belongs here",
+        "string_type": "expected text",
+        "tuple_type": "expected a list, with a dash before each entry",
+        "list_type": "expected a list, with a dash before each entry",
+        "dict_type": "expected a mapping (key: value)",
+        "model_type": "expected a mapping (key: value)",
+        "model_attributes_type": "expected a mapping (key: value)",
         "too_short": "at least one entry is needed",
-        "int_parsing": "a whole number belongs here",
-        "int_type": "a whole number belongs here",
-        "bool_parsing": "true or false belongs here",
-        "bool_type": "true or false belongs here",
+        "int_parsing": "expected a whole number",
+        "int_type": "expected a whole number",
+        "bool_parsing": "expected true or false",
+        "bool_type": "expected true or false",
     }.get(kind)
     if kind == "too_short" and wanted:
         return wanted

@@ -62,7 +62,7 @@ class LocationEntry(Section):
             raise wrong("name exactly one of resource, pattern (a regular expression on ids) and sets")
         require_regex(self.pattern)
         if (self.node is None) == (not self.rules):
-            raise wrong("say where: a node with a score, or rules")
+            raise wrong("give a node with a score, or rules")
         if (self.node is None) != (self.score is None):
             raise wrong("a node needs a score (50, INFINITY, -INFINITY); with rules each rule has its own")
         return self

@@ -53,7 +53,7 @@ def _set(text: str, mapping: yaml.MappingNode, path: Sequence[str], value: str, 
         if not value:
             return _remove(text, mapping, at)
         if not isinstance(found, yaml.ScalarNode):
-            raise NoPlace(f"{name} is no single value in the file")
+            raise NoPlace(f"{name} is not a single value in the file")
         return text[: found.start_mark.index] + _scalar(value) + text[found.end_mark.index :]
     if not isinstance(found, yaml.MappingNode):
         raise NoPlace(f"{name} is written as a list of sets")

@@ -96,8 +96,8 @@ class FenceDevice(Section):
     def _usable(self) -> FenceDevice:
         problems: list[Complaint] = []
         if not AGENT.match(self.agent):
-            allowed = "write fence_NAME, cloud, or the absolute name of a program that hamgrd.yaml lists"
-            problems.append((("agent",), f"'{self.agent}' is no fence agent: {allowed}"))
+            allowed = "write fence_NAME, cloud, or the absolute path of a program that hamgrd.yaml lists"
+            problems.append((("agent",), f"'{self.agent}' is not a fence agent: {allowed}"))
         source = self.params_from
         if source is not None and not re.match(r"(secret/[-.a-z0-9]+|file:/.+)\Z", source):
             problems.append((("params-from",), f"'{source}': write secret/NAME or file:/PATH"))
@@ -111,16 +111,16 @@ class FenceDevice(Section):
 def why_refused(name: str, value: str) -> str:
     """Why a fence device may not have this parameter in the cluster file; empty: it may."""
     if not PARAMETER_NAME.match(name):
-        return f"{name!r} is no name of a parameter: letters, digits, - and _"
+        return f"{name!r} is not a valid parameter name: use letters, digits, - and _"
     if name in ORDERS:
-        return f"'{name}' is hamgr's to say; `action: reboot` belongs to the device"
+        return f"'{name}' is set by hamgr; put `action: reboot` on the device"
     if name == "pcmk_host_argument" and (value in ORDERS or is_powerful(value) or is_open_secret(value)):
         return f"pcmk_host_argument: '{value}' does not tell an agent which machine is meant; mostly that is 'plug'"
     if name == "pcmk_host_map":
         plugs = (plug for _, plug in host_map(value))
         return next((f"pcmk_host_map: {plug!r} {why}" for plug in plugs if (why := why_roots("plug", plug))), "")
     if not name.startswith("pcmk_") and (why := why_roots(name, value)):
-        return f"'{name}' {why}: keep it in a file of root's (params-from: file:/etc/hamgr/NAME)"
+        return f"'{name}' {why}: keep it in a file owned by root (params-from: file:/etc/hamgr/NAME)"
     return ""
 
 
@@ -155,8 +155,8 @@ def open_secrets(fencing: Fencing) -> list[str]:
         for device in fencing.devices
     }
     return [
-        f"fence device {device}: {', '.join(names)} in the cluster file can be read by all who may read it: keep "
-        "it in a Secret or a file of root's (params-from: secret/NAME, or file:/etc/hamgr/NAME)"
+        f"fence device {device}: {', '.join(names)} in the cluster file is visible to everyone who can read that "
+        "file: keep it in a Secret or a file owned by root (params-from: secret/NAME, or file:/etc/hamgr/NAME)"
         for device, names in found.items()
         if names
     ]

@@ -31,7 +31,7 @@ def duration_ms(text: str) -> int:
 def _time_out(text: str) -> int:
     milliseconds = duration_ms(text)
     if not milliseconds:
-        raise ValueError(f"'{text}' is no time at all: write how long it may take, at most")
+        raise ValueError(f"'{text}' is zero: write a positive timeout")
     return milliseconds
 
 

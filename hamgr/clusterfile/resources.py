@@ -186,7 +186,7 @@ def _parameter_problem(agent: AgentSpec, name: str, value: str, resources: Colle
     if spec.type == "resource" and value not in resources:
         return f"there is no resource '{value}' in this file{instead(value, resources)}"
     if spec.type == "object" and not value.startswith(("{", "[")):
-        return "a mapping belongs here, not text"
+        return "expected a mapping, not text"
     return why_misshapen(value) if (name, spec.type) == ("template", "object") else ""
 
 
@@ -215,7 +215,7 @@ class CloneEntry(Section):
     of: Annotated[
         Annotated[PrimitiveEntry, Tag("<primitive>")] | Annotated[GroupEntry, Tag("<group>")],
         Discriminator(
-            _resource_kind, custom_error_type="hamgr", custom_error_message="a primitive or a group belongs here"
+            _resource_kind, custom_error_type="hamgr", custom_error_message="expected a primitive or a group"
         ),
     ]
     promotable: bool | None = None
@@ -241,10 +241,12 @@ class CloneEntry(Section):
         meta = {name: value for one in reversed(self.meta) for name, value in one.values.items()}
         problems: list[Complaint] = []
         if not is_true(meta.get("globally-unique")):
-            told = f"{PLACEHOLDER} in a parameter needs `globally-unique: true`, by which an instance keeps its number"
+            told = f"{PLACEHOLDER} in a parameter needs `globally-unique: true`, so that an instance keeps its number"
             problems.append((("meta",), told))
         elif not meta.get("clone-max", "").isdigit():
-            told = "say how many instances there are (clone-max): a new node must not become one that has no claim yet"
+            told = (
+                "set the number of instances (clone-max): otherwise a new node would add an instance that has no claim"
+            )
             problems.append((("meta",), told))
         raise_all("CloneEntry", problems)
         return self
@@ -291,6 +293,6 @@ ResourceEntry = Annotated[
     Discriminator(
         _resource_kind,
         custom_error_type="hamgr",
-        custom_error_message="a mapping belongs here: a primitive (id, agent), a group, a clone or a bundle",
+        custom_error_message="expected a mapping: a primitive (id, agent), a group, a clone or a bundle",
     ),
 ]

@@ -127,8 +127,8 @@ class _Parser:
         operation = self._take(f"a comparison ({listing(COMPARISONS)})")
         if operation not in COMPARISONS:
             raise ValueError(
-                f"'{operation}' after '{attribute}' is no comparison; allowed: {listing(COMPARISONS)}; "
-                f"or write 'defined {attribute}'"
+                f"'{operation}' after '{attribute}' is not a comparison; allowed: {listing(COMPARISONS)}; or write "
+                f"'defined {attribute}'"
             )
         kind = self._take("a type") if self._is(*TYPES) and self._next + 1 < len(self._tokens) else ""
         if kind and self._is("and", "or", ")"):  # the word was the value itself
@@ -167,7 +167,7 @@ class _Parser:
         while not self.at_end() and "=" in self.peek():
             name, value = self._take("a unit").split("=", 1)
             if name not in allowed:
-                raise ValueError(f"'{name}' is no unit of time here; allowed: {listing(allowed)}")
+                raise ValueError(f"'{name}' is not a unit of time here; allowed: {listing(allowed)}")
             if not form.match(value):
                 raise ValueError(f"'{name}={value}': the value must look like 9 or, for a date-spec, 9-16")
             units[name] = value
@@ -188,7 +188,7 @@ def _possible(spec: Mapping[str, str]) -> Mapping[str, str]:
         first, last = SPEC_UNITS[name]
         low, dash, high = text.partition("-")
         if not first <= int(low) <= int(high or (last if dash else low)) <= last:
-            raise ValueError(f"'{name}={text}' never holds: {name} go from {first} to {last}, the smaller one first")
+            raise ValueError(f"'{name}={text}' never matches: {name} go from {first} to {last}, the smaller one first")
     return spec
 
 

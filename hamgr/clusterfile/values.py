@@ -133,7 +133,9 @@ Timeout = Annotated[str, AfterValidator(_of(TIMEOUT))]
 
 def _id(value: str) -> str:
     if not _ID.match(value):
-        raise wrong(f"'{value}' is not an id: start with a letter or _, go on with letters, digits, '.', '-' and '_'")
+        raise wrong(
+            f"'{value}' is not an id: start with a letter or _, continue with letters, digits, '.', '-' and '_'"
+        )
     return value
 
 
@@ -155,7 +157,7 @@ def _reference(what: str, choose: Callable[[Known], frozenset[str] | None]) -> C
 
 def _dns_name(value: str) -> str:
     if not DNS_NAME.match(value):
-        raise wrong(f"'{value}' is no name of a Kubernetes node: lower-case letters, digits, '-' and '.'")
+        raise wrong(f"'{value}' is not a Kubernetes node name: use lower-case letters, digits, '-' and '.'")
     return value
 
 
@@ -241,7 +243,7 @@ def _amount_problem(_name: str, value: str) -> str:
     try:
         INT.check(value)
     except ValueError as error:
-        return f"{error}: write all of a kind in one unit, such as megabytes"
+        return f"{error}: write all values of an attribute in one unit, such as megabytes"
     return ""
 
 
@@ -255,4 +257,4 @@ def require_regex(pattern: str | None) -> None:
     try:
         re.compile((pattern or "").removeprefix("!"))
     except re.error as error:
-        raise wrong(f"'{pattern}' is no regular expression: {error}") from None
+        raise wrong(f"'{pattern}' is not a regular expression: {error}") from None

@@ -156,12 +156,12 @@ class Controller:
         if self._deps.store.resets != session.resets:
             raise Deposed("etcd was restored from a backup: everything is read again")
         if self._blind() and self._others_see():
-            why = "it has not seen the Kubernetes API server for too long; one that sees it leads next"
+            why = "it has not reached the Kubernetes API server for too long; a node that can reach it takes over"
             session.say_why_it_ends(why)
             self._step_down(hand_over=True)
             return
         if session.manages_nothing and self._others_may_manage():
-            session.say_why_it_ends("it cannot read the cluster file; a hamgrd of another version may, and leads next")
+            session.say_why_it_ends("it cannot read the cluster file; a hamgrd of another version takes over")
             self._gives_way_until = self._deps.clock() + _GIVES_WAY_S
             self._step_down(hand_over=True)
             return
@@ -351,7 +351,7 @@ class Controller:
         ours = {record.id for record in fences if switches_off(record, self._settings.node)} - self._left_to_others
         if not ours or self._alone():
             return False
-        log.warning("handing_over", why="this node is to be switched off")
+        log.warning("handing_over", why="this node is about to be powered off")
         self._left_to_others |= ours
         self._gives_way_until = self._deps.clock() + _GIVES_WAY_S
         return True

@@ -81,7 +81,7 @@ class Stamping:
 
     def why_closed(self) -> str:
         """Why nothing may be changed yet; empty: it may."""
-        return "" if self.done else "what past leaders may still send is made void first"
+        return "" if self.done else "late API requests of past leaders must be blocked first"
 
     def begin(self, namespaces: Iterable[str], claims: Iterable[tuple[str, str]], token: int) -> None:
         """namespaces: in which leaders make pods, or have made some. claims: (namespace, name) of those that the

@@ -55,7 +55,7 @@ def open_sockets(
             sockets = Sockets(address if address and _is_ours(address) else _address_towards(etcd), PORT)
     except OSError as error:
         said = error.strerror or str(error)
-        log.warning("no_heartbeats", listen=listen, error=said, instead="the leases in etcd decide who is lost")
+        log.warning("no_heartbeats", listen=listen, error=said, instead="lost nodes are detected by their etcd leases")
         return None
     undo.append(sockets.close)
     return sockets

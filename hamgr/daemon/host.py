@@ -90,7 +90,7 @@ class DiskWatch:
         self._looks: dict[str, Callable[[], Any]] = {}  # by PersistentVolume, for those in that table
         self._disks: dict[str, DiskView] = {}
         self._left: tuple[str, ...] = ()
-        self._unseen = {_LEFTOVERS: "its first look has not ended"}
+        self._unseen = {_LEFTOVERS: "its first check has not finished"}
         self._lists_in = 0  # so many looks
 
     def found(self) -> HostView:

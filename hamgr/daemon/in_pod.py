@@ -41,8 +41,8 @@ def why_blind(
     # With another boot id than its kubelet's, a node that was fenced would look as if it had restarted since.
     if boot_id_file == BOOT_ID and str(BOOT_ID) in set(mount_points(of_init)).difference(mount_points(mountinfo)):
         return (
-            f"hamgrd runs in a pod, whose {BOOT_ID} is not that of its node, a container with one of its own; "
-            "give the pod the node's, and name that file as boot-id-file in hamgrd's settings (the chart's nodeBootId)"
+            f"hamgrd runs in a pod whose {BOOT_ID} differs from its node's, because the node is a container; mount "
+            "the node's file in the pod, and set it as boot-id-file in hamgrd's settings (the chart's nodeBootId)"
         )
     return ""
 

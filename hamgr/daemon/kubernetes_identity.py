@@ -60,9 +60,9 @@ def _write(store: Store, uid: str, node: str) -> str:
 def _refusal(store: Store, kube: Kube, known: str, ours: str) -> str:
     prefix = store.config.prefix
     return (
-        f"etcd's records below {prefix} are about another Kubernetes cluster than the one at {kube.server} (UID of "
-        f"kube-system: {known} there, {ours} here): give this one a name of its own (`cluster`); if Kubernetes was set "
-        "up anew, stop every hamgrd and forget all but the cluster file and the records of sets: "
-        f"`etcdctl del {prefix}state/ {prefix}state/sets/; etcdctl del {prefix}state/sets0 {prefix}state0; "
-        f"etcdctl del {prefix}{KUBERNETES}`"
+        f"etcd's records below {prefix} belong to another Kubernetes cluster than the one at {kube.server} (UID of "
+        f"kube-system: {known} there, {ours} here): give this one a name of its own (`cluster`); if Kubernetes was "
+        "reinstalled, stop every hamgrd and delete all but the cluster file and the records of sets: `etcdctl del "
+        f"{prefix}state/ {prefix}state/sets/; etcdctl del {prefix}state/sets0 {prefix}state0; etcdctl del "
+        f"{prefix}{KUBERNETES}`"
     )

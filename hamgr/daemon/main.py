@@ -84,11 +84,11 @@ class _Parser(argparse.ArgumentParser):
 def _parser() -> argparse.ArgumentParser:
     parser = _Parser(
         prog="hamgrd",
-        description="The cluster manager's daemon on one node. SIGTERM ends it and hands leadership over, "
-        "SIGHUP reads the settings again.",
-        epilog="exit codes: 0 ended as asked, or the settings are valid; 1 a defect; 64 wrong usage; 66 no settings "
-        "file; 69 etcd or the API server cannot be reached at the start; 77 not permitted; 78 wrong settings, or "
-        "another live hamgrd holds this node's name",
+        description="The cluster manager's daemon on one node. SIGTERM stops it and hands over leadership; SIGHUP "
+        "reloads the settings.",
+        epilog="exit codes: 0 stopped on request, or the settings are valid; 1 internal error; 64 wrong usage; 66 no "
+        "settings file; 69 etcd or the API server cannot be reached at the start; 77 not permitted; 78 wrong "
+        "settings, or another live hamgrd holds this node's name",
     )
     parser.add_argument(
         "--config",
@@ -177,7 +177,7 @@ class _Reload:
         try:
             self._carry_out()
         except (SettingsError, OSError) as error:
-            log.error("reload_refused", error=str(error), in_force="the settings as before")
+            log.error("reload_refused", error=str(error), in_force="the previous settings")
         finally:
             self._notifier.ready()
 

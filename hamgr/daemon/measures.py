@@ -27,13 +27,13 @@ class Measures:
         self._failover = Failovers()
         self._detections = Histogram(
             "hamgr_detection_seconds",
-            "From the last sign of life of a lost node until it was noticed.",
+            "Time from a lost node's last sign of life until the loss was detected.",
             buckets=_SLOW,
             registry=registry,
         )
         self._fences = Histogram(
             "hamgr_fence_duration_seconds",
-            "How long fences took that have succeeded.",
+            "Duration of successful fences.",
             ["level"],
             buckets=_SLOW,
             registry=registry,
@@ -47,25 +47,25 @@ class Measures:
         )
         self._transitions = Histogram(
             "hamgr_transition_duration_seconds",
-            "How long transitions took, those that were left off included.",
+            "Duration of transitions, including aborted ones.",
             buckets=_SLOW,
             registry=registry,
         )
         self._rounds = Histogram(
             "hamgr_round_duration_seconds",
-            "How long rounds of the leader's control loop took: for so long events and requests have to wait.",
+            "Duration of one round of the leader's control loop, during which events and requests wait.",
             buckets=_ROUNDS,
             registry=registry,
         )
         self._etcd = Histogram(
             "hamgr_etcd_request_duration_seconds",
-            "Until etcd has answered a request.",
+            "Latency of etcd requests.",
             buckets=_QUICK,
             registry=registry,
         )
         self._kube = Histogram(
             "hamgr_kube_request_duration_seconds",
-            "Until the API server has begun to answer a request.",
+            "Latency of API server requests, until the response begins.",
             ["method"],
             buckets=_QUICK,
             registry=registry,
@@ -73,7 +73,7 @@ class Measures:
         failovers = "Resources that were lost or had failed and serve again on another node."
         self._failovers = Counter("hamgr_failovers", failovers, registry=registry)
         self._outcomes = Counter("hamgr_fences", "Fences that have ended.", ["level", "outcome"], registry=registry)
-        refused = "Writes that were not carried out because this hamgrd does not lead, or not any more."
+        refused = "Writes rejected because this hamgrd is not the leader."
         self._refused = Counter("hamgr_refused_writes", refused, ["target"], registry=registry)
         for level in LEVELS:  # a counter that is not there before its first rise has no rise for Prometheus
             for outcome in ("succeeded", "failed"):

@@ -39,7 +39,7 @@ class Figures(Collector):
             for node, silent_s in sorted(sources.silences().items()):
                 silence.add_metric([node], silent_s)
             yield silence
-        told = CounterMetricFamily("hamgr_alerts", "Events that alerts were to tell.", labels=["alert", "outcome"])
+        told = CounterMetricFamily("hamgr_alerts", "Events passed to alerts.", labels=["alert", "outcome"])
         for names, count in sorted(sources.alerts().items()):
             told.add_metric(names, float(count))
         yield told
@@ -62,13 +62,15 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
     yield _gauge("hamgr_maintenance", "Whether maintenance-mode is on.", float(document.maintenance))
     revision = "The revision of the current cluster file, as `hamgr config history` has it."
     yield _gauge("hamgr_config_revision", revision, float(document.revision))
-    text = "How the cluster is, as `hamgr status -s` exits: 0 OK, 1 WARN, 2 CRIT."
+    text = "Cluster health, as the exit code of `hamgr status -s`: 0 OK, 1 WARN, 2 CRIT."
     yield _gauge("hamgr_verdict", text, float(verdict(document.found)))
-    findings = GaugeMetricFamily("hamgr_findings", "What a person should look at.", labels=["severity", "code"])
+    findings = GaugeMetricFamily(
+        "hamgr_findings", "Findings that need an operator's attention.", labels=["severity", "code"]
+    )
     for (severity, code), count in Counter((found.severity, found.code) for found in document.found).items():
         findings.add_metric([severity, code], float(count))
     yield findings
-    nodes = GaugeMetricFamily("hamgr_node_online", "Whether the node takes part.", labels=["member"])
+    nodes = GaugeMetricFamily("hamgr_node_online", "Whether the node is online.", labels=["member"])
     unclean = GaugeMetricFamily("hamgr_node_unclean", "Whether the node must be fenced.", labels=["member"])
     for node in document.nodes:
         nodes.add_metric([node.name], float(node.online))
@@ -82,7 +84,7 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
         failed.add_metric([resource.id], float(resource.failed or resource.blocked))
     yield running
     yield failed
-    fences = GaugeMetricFamily("hamgr_fences", "Fences in the history that is kept.", labels=["outcome"])
+    fences = GaugeMetricFamily("hamgr_fences", "Fences in the retained history.", labels=["outcome"])
     for outcome in ("succeeded", "failed", "pending", "superseded"):
         fences.add_metric([outcome], float(sum(fence.outcome == outcome for fence in document.fencing)))
     yield fences

@@ -39,13 +39,15 @@ WholeSeconds = Annotated[Duration, AfterValidator(_whole_seconds)]
 def _address(text: str) -> str:
     host, _, port = text.rpartition(":")
     if not host or not port.isdigit() or not 0 <= int(port) <= 65535:
-        raise wrong(f"'{text}' is no address to listen on: write HOST:PORT, as in 127.0.0.1:9433")
+        raise wrong(f"'{text}' is not a listen address: write HOST:PORT, as in 127.0.0.1:9433")
     return text
 
 
 def _own_address(text: str) -> str:
     if _address(text).rpartition(":")[0].strip("[]") in ("0.0.0.0", "::"):
-        raise wrong(f"'{text}': the other members are told to send there; write this node's address, or leave it out")
+        raise wrong(
+            f"'{text}': the other members send heartbeats to this address; write this node's address, or leave it out"
+        )
     return text
 
 
@@ -67,11 +69,11 @@ class EtcdSection(DaemonSection):
     endpoints: Annotated[tuple[str, ...], Field(min_length=1)]
     """etcd's client addresses."""
     ca: Path | None = None
-    """The certificate of who signs etcd's; needed for https."""
+    """The CA certificate of etcd; needed for https."""
     cert: Path | None = None
     """The client certificate, where etcd asks for one."""
     key: Path | None = None
-    """Its key."""
+    """The client certificate's key."""
     user: str | None = None
     """One of etcd's own users; needs https."""
     password_file: Path | None = None
@@ -81,7 +83,7 @@ class EtcdSection(DaemonSection):
     request_timeout: Duration = "3s"
     """How long all attempts of one call may take."""
     silence: Duration = "1s"
-    """A watch that says nothing for so long is checked by a read."""
+    """A watch that is silent for this long is checked by a read."""
 
 
 class KubernetesSection(DaemonSection):
@@ -100,7 +102,7 @@ class KubernetesSection(DaemonSection):
     read_timeout: Duration = "5s"
     """How long an answer may take."""
     kubelet_healthz: str = "http://127.0.0.1:10248/healthz"
-    """Where this node's kubelet says that it is well; empty: it is not asked."""
+    """The health endpoint of this node's kubelet; empty disables the check."""
     kubelet_dir: Path = Path("/var/lib/kubelet")
     """Where this node's kubelet keeps its pods and plugins (its --root-dir)."""
 
@@ -123,26 +125,26 @@ class LogSection(DaemonSection):
     """What is logged and how."""
 
     level: Literal["debug", "info", "warning", "error"] = "info"
-    """What is logged; SIGHUP reads it again."""
+    """The log level; SIGHUP reloads it."""
     format: Literal["auto", "json", "journal", "console"] = "auto"
-    """How; auto: console on a terminal, journal under systemd, else JSON."""
+    """The log format; auto: console on a terminal, journal under systemd, else JSON."""
 
 
 class TimesSection(DaemonSection):
-    """The controller's patience."""
+    """The controller's timeouts."""
 
     member_ttl: WholeSeconds = "5s"
-    """A node whose hamgrd is silent for so long is lost."""
+    """A node whose hamgrd is silent for this long is lost."""
     lease_age: Duration = "25s"
-    """A node without hamgrd is lost when its Kubernetes Lease is so old."""
+    """A node without hamgrd is lost when its Kubernetes Lease is this old."""
     settle: Duration = "4s"
-    """After trouble with etcd, missing members mean nothing for so long."""
+    """Grace period for missing members after an etcd outage."""
     join_wait: Duration = "15s"
-    """A new cluster waits so long for nodes that were never seen."""
+    """A new cluster waits this long for nodes that were never seen."""
     api_stale: Duration = "10s"
-    """A leader that cannot see the API server for so long hands over."""
+    """A leader that cannot see the API server for this long hands over."""
     witness: Duration = "5s"
-    """A silent node whose master still sends to a replica is given so long before it is lost."""
+    """Grace period before a silent node counts as lost, if its master still sends to a replica."""
     recheck: Duration | None = None
     """Deprecated: set `cluster-recheck-interval` in the cluster file. The shorter of the two applies."""
 
@@ -155,22 +157,22 @@ class SelfFenceSection(DaemonSection):
     """How a node that is cut off stops its own instances; used unless `self-fencing` is off, `find` even then."""
 
     kill_time: Duration = "1s"
-    """How long killing and making sure may take."""
+    """Time limit for killing the processes and verifying it."""
     kill_suffices: bool = False
-    """Mode kill: whether level watchdog may go by it; only where the kernel writes nothing after a kill."""
+    """Mode kill: whether level watchdog may rely on it; only where the kernel writes nothing after a kill."""
     find: Annotated[tuple[Literal["cgroup", "environment", "mounts"], ...], Field(min_length=1)] = ("cgroup",)
     """How a pod's processes are found."""
     watchdog_device: Path = Path("/dev/watchdog")
     """The machine's watchdog."""
     watchdog_timeout: WholeSeconds = "2s"
-    """The machine is reset when the device is not fed for so long."""
+    """The machine is reset when the device is not fed for this long."""
     state_dir: Path = Path("/var/lib/hamgr")
     """Where the guard's socket and its list of pods are."""
 
 
 def _absolute(path: Path) -> Path:
     if not path.is_absolute():
-        raise wrong(f"'{path}': write an absolute name, as in /usr/sbin")
+        raise wrong(f"'{path}': write an absolute path, as in /usr/sbin")
     return path
 
 
@@ -178,32 +180,32 @@ AbsolutePath = Annotated[Path, AfterValidator(_absolute)]
 
 
 class FenceAgentsSection(DaemonSection):
-    """What this node runs to switch others off, and from where it reads what for: the cluster file only chooses."""
+    """The fence agents and parameter files that the cluster file may use on this node."""
 
     directories: tuple[AbsolutePath, ...] = (Path("/usr/sbin"),)
     """Programs fence_NAME in these directories may be run."""
     programs: tuple[AbsolutePath, ...] = ()
     """Other programs that may be run."""
     parameter_files: AbsolutePath = Path("/etc/hamgr")
-    """`params-from: file:/PATH` is read below this directory alone."""
+    """`params-from: file:/PATH` must be below this directory."""
 
 
 class AlertsSection(DaemonSection):
-    """What this node runs to tell others of events: the cluster file only chooses."""
+    """The alert programs that the cluster file may use on this node."""
 
     directories: tuple[AbsolutePath, ...] = (Path("/etc/hamgr/alerts"),)
     """Programs in these directories may be run as alerts, and files there may hold webhooks' URLs."""
 
 
 class HeartbeatsSection(DaemonSection):
-    """What the hamgrds tell each other directly, so that a silent node is noticed before its lease runs out."""
+    """Heartbeats between the hamgrds, which detect a silent node before its lease expires."""
 
     enabled: bool = True
-    """Whether this node takes part; the others need to reach its port by UDP and TCP."""
+    """Whether this node exchanges heartbeats; the others need to reach its port by UDP and TCP."""
     listen: Annotated[str, AfterValidator(_own_address)] | None = None
-    """Where heartbeats are taken, as in 10.0.0.11:9434. Default: the node's own address, port 9434."""
+    """The listen address for heartbeats, as in 10.0.0.11:9434. Default: the node's own address, port 9434."""
     silence: Annotated[Duration, AfterValidator(_silence)] = "1500ms"
-    """A member that most members have not heard for so long is lost, if nothing answers there."""
+    """A member is lost if most members get no heartbeat from it for this long, and it does not answer."""
 
 
 class MetricsSection(DaemonSection):
@@ -219,7 +221,7 @@ class WebSection(DaemonSection):
     listen: Annotated[str, AfterValidator(_address)] = "127.0.0.1:9435"
     """The address at which the page is served."""
     token_file: Path | None = None
-    """What opens the page, 16 characters or more. Default: a new token at each start, which is printed."""
+    """The file with the access token, 16 characters or more. Default: a new token at each start, which is printed."""
 
 
 class Settings(DaemonSection):
@@ -238,16 +240,16 @@ class Settings(DaemonSection):
     metrics: MetricsSection = Field(default_factory=MetricsSection)
     web: WebSection = Field(default_factory=WebSection)
     self_fencing: Annotated[Literal["off", "kill", "watchdog"], BeforeValidator(_mode)] = "off"
-    """Whether, and by what, this node stops its own instances when it is cut off (docs/self-fencing.md)."""
+    """Whether and how this node stops its own instances when it is cut off (docs/self-fencing.md)."""
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
     alerts: AlertsSection = Field(default_factory=AlertsSection)
     workers: Annotated[int, Field(ge=1, le=256)] = 32
-    """So many agents' actions may be under way at the same time."""
+    """Maximum number of concurrent agent actions."""
     boot_id_file: Path = BOOT_ID
-    """What tells this boot of the machine from others."""
+    """The file with the machine's boot id."""
     mountinfo_file: Path = MOUNTINFO
-    """What is mounted on this machine."""
+    """The file that lists this machine's mounts."""
 
 
 def load_settings(path: Path) -> Settings:

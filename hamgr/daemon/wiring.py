@@ -284,7 +284,7 @@ def _fence_ourselves(
     undo: list[Callable[[], None]],
 ) -> None:
     if sight is None:
-        raise SettingsError("self-fencing needs Kubernetes: nobody else knows which processes are its instances")
+        raise SettingsError("self-fencing needs Kubernetes to identify the processes of managed pods")
     node, cache, kube = settings.node, sight.cache, sight.kube
 
     def here() -> list[Obj]:

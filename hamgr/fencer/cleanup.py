@@ -48,7 +48,7 @@ def _phase(
         match machine.next_step(record, seen):
             case Act() as act:
                 if not may_act():
-                    raise NotOurs("the leadership is not ours any more")
+                    raise NotOurs("this hamgrd is no longer the leader")
                 effects.carry_out(kube, record, act, seen)
             case Adopt(pods, volumes):
                 known = {volume.pv: volume for volume in (*record.volumes, *volumes)}

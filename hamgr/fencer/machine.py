@@ -308,7 +308,7 @@ def _goes_by_disk(record: FenceRecord, seen: Seen) -> bool:
 
 def _detach_proofs(record: FenceRecord) -> tuple[Proof, ...]:
     if not record.volumes:
-        pods = ", ".join(f"pod {pod}" for pod in record.pods) or "no pod of ours"
+        pods = ", ".join(f"pod {pod}" for pod in record.pods) or "no managed pod"
         told = f"on {record.target.node} there was {pods}: no volume that could be written from elsewhere"
         return (Proof("no-volume", record.target.node, told),)
     return tuple(_detach_proof(volume, record.target.node) for volume in record.volumes)

@@ -295,7 +295,7 @@ class _VolumeFinder:
             spec = self._kube.get(_WORKLOADS[kind].path(name, pattern.namespace)).get("spec") or {}
         except (KeyError, NotFound):
             if not planned:
-                unknown = f"{pattern.workload}, which would tell, not found"
+                unknown = f"{pattern.workload}, which defines the volumes, not found"
                 self.obstacles.append(reason("volume-unprovable", volume="of unknown name", pod=told, kind=unknown))
             return
         made = volumes.claims_of_set(name, spec, pattern.number).items()

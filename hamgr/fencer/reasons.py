@@ -14,41 +14,47 @@ _TEXTS = {
     "node-lost": "node {node} fell silent",
     "stop-failed": "{resource} could not be stopped on {node}",
     "operator": "asked for by {user}",
-    "operator-anyway": "asked for by {user}, who was told that {doubt}",
-    "late-pod": "pod {pod} has appeared on node {node} after that was fenced",
-    "scheduler": "the scheduler asked for it: {why}",
+    "operator-anyway": "asked for by {user}, who was warned that {doubt}",
+    "late-pod": "pod {pod} has appeared on node {node} after the node was fenced",
+    "scheduler": "the scheduler requested it: {why}",
     # why a level cannot prove anything here; each level has some of its own
-    "volume-unprovable": "volume {volume} of pod {pod} is no CSI volume ({kind}), and nothing tells when a node can "
-    "no longer write to it: mount it readOnly, or use level node, watchdog or manual",
+    "volume-unprovable": (
+        "volume {volume} of pod {pod} is not a CSI volume ({kind}), and hamgr cannot tell when a node can no longer "
+        "write to it: mount it readOnly, or use level node, watchdog or manual"
+    ),
     "foreign-pod": "pod {pod}, which is not managed by hamgr, uses the same volume {pv} on {node}: stop it, or use "
     "level node",
     "attachment-unguarded": "VolumeAttachment {name} says attached but carries no finalizer of the CSI attacher, so "
     "its disappearance would prove nothing: use level node or manual",
-    "no-attachment": "{pv} is in use on {node} without a VolumeAttachment whose end could prove anything: if CSI "
-    "driver {driver} has attachRequired: false, use level node, watchdog or manual",
-    "node-restarted": "node {node} has started again (boot id {boot_id}) after it was proved off, and may run its "
-    "pods again",
-    "no-pod": "there is no pod to stop on node {node}, so nothing shows how it ended",
+    "no-attachment": (
+        "{pv} is in use on {node} without a VolumeAttachment, so a detach cannot be confirmed: if CSI driver {driver} "
+        "has attachRequired: false, use level node, watchdog or manual"
+    ),
+    "node-restarted": (
+        "node {node} has rebooted (boot id {boot_id}) after it was confirmed off, and may run its pods again"
+    ),
+    "no-pod": "there is no pod to stop on node {node}, so its termination cannot be confirmed",
     "stop-unproved": "pod {pod} is gone, but its kubelet never reported its containers ended",
     # what did not happen in time
-    "timeout": "level {level} was not over after {seconds:g} s: {waiting}",
-    "kube-unavailable": "the Kubernetes API server could not be asked: {error}",
+    "timeout": "level {level} timed out after {seconds:g} s: {waiting}",
+    "kube-unavailable": "the Kubernetes API server could not be reached: {error}",
     "kube-refused": "the Kubernetes API server refused: {error}",
     "internal": "unexpected error: {error}",
     # what is being waited for
     "waiting-pod-gone": "pod {pod} is still there{why}",
-    "waiting-unpark": "parked pod {pod} has to go first, or it would get the disk",
+    "waiting-unpark": "parked pod {pod} must be deleted first, or it would get the disk",
     "waiting-detach": "the CSI driver has not confirmed the detach of {pv} from {node}{why}",
     "waiting-unmount": "the kubelet of {node} still reports {pv} in use",
     "waiting-delay": "fencing delay of {seconds:g} s",
     # what was noticed on the way
     "pod-came-back": "a new pod {pod} (UID {uid}) had taken the name; it is fenced as well",
     "attachment-came-back": "a new VolumeAttachment of {pv} (UID {uid}) had appeared; it is deleted as well",
-    "taint-not-needed": "node {node} still counts as Ready, where no out-of-service taint may be put: its volumes are "
-    "detached one by one",
-    "comes-back": "what is taken from node {node} comes back again and again",
+    "taint-not-needed": (
+        "node {node} still counts as Ready, so it cannot be tainted out-of-service: its volumes are detached one by one"
+    ),
+    "comes-back": "pods or VolumeAttachments deleted from node {node} keep being recreated",
     "release-late": "not released in time: {waiting}",
-    "superseded": "fence {fence} has taken its place: somebody has confirmed that {node} is off",
+    "superseded": "fence {fence} has replaced it: an operator has confirmed that {node} is off",
     # the guard
     "etcd-stale": "our view of etcd is {seconds:.1f} s old: the leader itself may be cut off",
     "api-stale": "our view of the Kubernetes API is {seconds:.1f} s old: the leader itself may be cut off",
@@ -62,14 +68,19 @@ _TEXTS = {
     "fences-failed": "the last fences of node {node} have failed ({count} in a row): next attempt in {retry_in:.0f} s, "
     "or as soon as something changes",
     # unfence
-    "not-ready": "node {node} is not Ready: look at its kubelet",
-    "same-boot": "node {node} has not restarted since it was fenced: reboot it, or `hamgr unfence {node}` if nothing "
-    "of before runs there any more",
+    "not-ready": "node {node} is not Ready: check its kubelet",
+    "same-boot": (
+        "node {node} has not restarted since it was fenced: reboot it, or `hamgr unfence {node}` if none of its old "
+        "pods runs there any more"
+    ),
     "pod-still-there": "pod {pod} is still on node {node}: `kubectl describe pod` says what holds it",
-    "volume-still-used": "node {node} still reports {pv} in use: its kubelet has to let it go; if it does not, reboot "
-    "it",
-    "not-reported": "node {node} has not reported what it has mounted since {pv} was taken from it: its kubelet does "
-    "so within ten seconds; if it does not, look at it, or reboot {node}",
+    "volume-still-used": (
+        "node {node} still reports {pv} in use: its kubelet has to unmount it; if it does not, reboot it"
+    ),
+    "not-reported": (
+        "node {node} has not reported what it has mounted since {pv} was detached from it: its kubelet does so within "
+        "ten seconds; if it does not, check the kubelet, or reboot {node}"
+    ),
 }
 
 

@@ -38,7 +38,7 @@ def read_record(value: Any) -> FenceRecord:
     if not 0 <= record.level_index < len(record.levels):
         raise ValueError("it names no level")
     if not all(is_date(at) for at in (record.started_at, record.ended_at, *(step.at for step in record.steps))):
-        raise ValueError("one of its times is no date")
+        raise ValueError("one of its timestamps is invalid")
     for level in record.levels:
         if level.level not in LEVELS:
             raise ValueError(f"there is no fencing level {level.level!r}")

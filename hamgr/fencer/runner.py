@@ -278,7 +278,7 @@ class Run:
         if self._around.stopping.is_set():
             raise Stopped
         if not self._around.records.still_ours():
-            raise NotOurs("the leadership is not ours any more")
+            raise NotOurs("this hamgrd is no longer the leader")
         self._check_not_superseded()
 
     def confirm_leadership(self) -> None:

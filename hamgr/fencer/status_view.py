@@ -11,16 +11,16 @@ from hamgr.fencer.reasons import render
 from hamgr.fencer.records import STEPPED_OVER, FenceRecord, Outcome, Phase, StepTime
 
 PHASES: Mapping[str, str] = {
-    Phase.INTENT: "finding out what is to be fenced",
+    Phase.INTENT: "finding the pods and volumes to fence",
     Phase.CUT: "recorded the pods and volumes; cutting clients off",
-    Phase.STOP: "stopping the pod gracefully: its kubelet has to report the end",
+    Phase.STOP: "stopping the pod gracefully: its kubelet must confirm the termination",
     Phase.DELETE: "deleting the pod objects",
-    Phase.TAINT: "tainting the node out-of-service, so that Kubernetes lets go of its volumes",
+    Phase.TAINT: "tainting the node out-of-service, so that Kubernetes releases its volumes",
     Phase.DETACH: "detaching the disks: waiting until their VolumeAttachments are gone",
     Phase.PROVED: "PROVED: the old writer cannot write any more",
     Phase.RELEASE: "releasing the disks for another node",
     Phase.RECOVER: "switching the node on again",
-    Phase.DONE: "done: what ran there may start elsewhere",
+    Phase.DONE: "done: its resources may start elsewhere",
 }
 _PROOFS_TOLD = 2
 

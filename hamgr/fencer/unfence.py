@@ -65,4 +65,4 @@ def unfence_by_order(kube: Kube, node: str) -> bool:
             return False
         except (Conflict, Invalid):  # somebody wrote to the node in between
             continue
-    raise Conflict(409, "Conflict", f"node {node} is written to so often that its taint could not be removed")
+    raise Conflict(409, "Conflict", f"updates to node {node} keep conflicting, so its taint could not be removed")

@@ -34,7 +34,7 @@ def endpoint(address: str) -> tuple[str, int]:
     """HOST:PORT in its parts. Raises ValueError."""
     host, _, port = address.rpartition(":")
     if not (host.isascii() and host.isprintable() and 0 <= int(port) <= _LAST_PORT):
-        raise ValueError(f"{address!r} is no address")
+        raise ValueError(f"{address!r} is not an address")
     return host.strip("[]"), int(port)
 
 

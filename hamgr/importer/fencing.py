@@ -34,8 +34,8 @@ _ADVICE = {
     "meatware": "level manual asks a person (docs/fencing.md)",
     **dict.fromkeys(
         ("external/ssh", "ssh", "suicide", "null"),
-        "it asks the node that is to be fenced, and a node that hangs does not answer: choose what proves it off "
-        "(docs/fencing.md)",
+        "it depends on the node being fenced, and a node that hangs does not answer: choose a level that confirms the "
+        "node is off (docs/fencing.md)",
     ),
 }
 _FENCE_AGENT = re.compile(r"fence_[a-z0-9_]+\Z")

@@ -28,7 +28,9 @@ def _primitive(ledger: Ledger, primitive: model.Primitive) -> Raw:
     if trouble := why_not_run(ledger.agents, primitive.agent):
         ledger.notes.append(f"resource {primitive.id}: {trouble}")
     if primitive.template:
-        ledger.notes.append(f"resource {primitive.id}: what template {primitive.template} says is now part of it")
+        ledger.notes.append(
+            f"resource {primitive.id}: the settings of template {primitive.template} are now part of it"
+        )
     raw: Raw = {"id": primitive.id, "agent": name_of(primitive.agent), **ledger.take_description(primitive.id)}
     add(raw, "params", plain_sets(primitive.params))
     add(raw, "meta", ledger.known(primitive.meta, PRIMITIVE_META, "meta-attribute", f"resource {primitive.id}"))
@@ -95,12 +97,14 @@ def _not_resources(devices: list[str]) -> str:
 
 def _bundle(ledger: Ledger, bundle: model.Bundle) -> Raw:
     if not bundle.technology:
-        ledger.notes.append(f"bundle {bundle.id}: it has no docker, podman or rkt element, so it says nothing to run")
+        ledger.notes.append(
+            f"bundle {bundle.id}: it has no docker, podman or rkt element, so it defines nothing to run"
+        )
         return {}
     ledger.resources.add(bundle.id)
     ledger.notes.append(
-        f"bundle {bundle.id}: hamgr starts no containers by {bundle.technology}, so a running cluster leaves "
-        "it out; its counterpart is the agent pod (docs/migration.md)"
+        f"bundle {bundle.id}: hamgr starts no containers by {bundle.technology}, so a running cluster ignores it; its "
+        "counterpart is the agent pod (docs/migration.md)"
     )
     raw: Raw = {"bundle": bundle.id, **ledger.take_description(bundle.id), "technology": bundle.technology}
     add(raw, "container", dict(bundle.container))

@@ -17,6 +17,6 @@ def no_kube() -> Kube:
 class _Absent:
     def __getattr__(self, name: str) -> Callable[..., NoReturn]:
         def ask(*_args: object, **_options: object) -> NoReturn:
-            raise KubeError(0, "NoKubernetes", "hamgrd's settings say that there is no Kubernetes (kubernetes.enabled)")
+            raise KubeError(0, "NoKubernetes", "Kubernetes is disabled in hamgrd's settings (kubernetes.enabled)")
 
         return ask

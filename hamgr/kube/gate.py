@@ -55,7 +55,7 @@ def unless_called_off(allowed: Callable[[], bool]) -> Gate:
 
     def gate(asked: str, wanted_s: float) -> float:
         if not allowed():
-            raise Barred(f"{asked} was not sent: its action was called off")
+            raise Barred(f"{asked} was not sent: its action was canceled")
         return wanted_s
 
     return gate

@@ -56,7 +56,7 @@ Owner = tuple[str, str] | None
 def why_it_cannot_wait(pod: Mapping[str, Any], modes: Mapping[str, Collection[str]]) -> str:
     """Why no such pod is parked on any node, by its volumes alone; empty: one may be. modes: of each of its claims."""
     if others := written_sources(pod):
-        return f"it also writes to volume {others[0]}, which no detach of a disk takes from an earlier pod"
+        return f"it also writes to volume {others[0]}, which cannot be fenced by a detach"
     if alone := [claim for claim in modes if "ReadWriteOncePod" in modes[claim]]:
         return f"claim {alone[0]} is ReadWriteOncePod, which allows one pod at a time"
     if not any("ReadWriteOnce" in each for each in modes.values()):
@@ -211,6 +211,6 @@ class Clearing:
             if force or not rival.terminating:
                 name, namespace, uid = name_of(rival.pod), namespace_of(rival.pod), uid_of(rival.pod)
                 send_away(self._kube, name, namespace, uid, by_force=force)
-            waiting = f"parked pod {name_of(rival.pod)} has to go first, or it would get the disk"
+            waiting = f"parked pod {name_of(rival.pod)} must be deleted first, or it would get the disk"
         self._clear = not waiting
         return waiting

@@ -74,5 +74,5 @@ def why_not_ready(snapshot: Mapping[str, Any]) -> str:
     if status.get("readyToUse"):
         return ""
     if error := (status.get("error") or {}).get("message"):
-        return f"{str(error).rstrip('.')}; if that lasts, fix it and delete the snapshot: another one is made"
-    return "its driver is at it" if status else "no snapshot controller has taken it up yet"
+        return f"{str(error).rstrip('.')}; if that persists, fix it and delete the snapshot: hamgr creates another one"
+    return "its driver is creating it" if status else "no snapshot controller has processed it yet"

@@ -63,7 +63,7 @@ def decode(document: Any, expected: type[T]) -> T:
     except (AttributeError, KeyError, TypeError, RecursionError) as error:
         raise ValueError(f"malformed {expected.__name__.lower()}: {error}") from None
     if type(value) is not expected:
-        raise ValueError(f"the document is no {expected.__name__.lower()}")
+        raise ValueError(f"the document is not a {expected.__name__.lower()}")
     return checked(value)
 
 

@@ -61,8 +61,8 @@ def require_consent(config_map: Obj, text: str, stopped: Collection[str]) -> Non
     expected = fingerprint(text)
     if stopped and annotations_of(config_map).get(ANNOTATION) != expected:
         raise Refused(
-            f"it would interrupt {', '.join(stopped)}. If that is wanted, annotate the ConfigMap with "
-            f'{ANNOTATION}: "{expected}", which allows it for this very text'
+            f"it would interrupt {', '.join(stopped)}. If that is wanted, annotate the ConfigMap with {ANNOTATION}: "
+            f'"{expected}", which allows it for this content only'
         )
 
 

@@ -113,9 +113,9 @@ def _parse_endpoint(text: str) -> Address:
         url = urlsplit(text if "://" in text else f"http://{text}")
         port = url.port or DEFAULT_PORT
     except ValueError as error:
-        raise StoreConfigError(f"etcd endpoint {text!r} is no address ({error}): {hint}") from None
+        raise StoreConfigError(f"etcd endpoint {text!r} is not an address ({error}): {hint}") from None
     if url.scheme not in ("http", "https") or not url.hostname or url.path not in ("", "/"):
-        raise StoreConfigError(f"etcd endpoint {text!r} is no address: {hint}")
+        raise StoreConfigError(f"etcd endpoint {text!r} is not an address: {hint}")
     return Address(url.hostname, port, url.scheme == "https")
 
 

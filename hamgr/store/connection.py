@@ -368,7 +368,7 @@ async def _follow(address: Address, credentials: Any, request: Any, metadata: An
             # Its iterator makes a cycle of references, which would keep the connection until garbage is collected.
             while (answer := await call.read()) is not grpc.aio.EOF:
                 if answer.compact_revision:
-                    tell(StoreError(f"etcd has forgotten what was before revision {answer.compact_revision}"))
+                    tell(StoreError(f"etcd has compacted its history before revision {answer.compact_revision}"))
                 elif answer.canceled:
                     tell(WatchRefused(answer.cancel_reason))
                 else:

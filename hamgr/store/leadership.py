@@ -182,7 +182,7 @@ class Leadership:
         if now - self._odd[1] < 2 * self._ttl_s:
             return False
         self._store.transact(compares={LEADER: leader.mod_revision}, deletes=(LEADER,))
-        log.error("leader_key_removed", why="it hung on no leader's lease and would have stayed for ever")
+        log.error("leader_key_removed", why="it was not attached to a leader's lease and would never have expired")
         self._odd = None
         return True
 
@@ -204,7 +204,7 @@ class Leadership:
         remaining = self.deadline - self._clock()
         if remaining <= 0:
             self._step_down()
-            why = "etcd did not answer" if self._unanswered else "it stood still, or was too busy to ask etcd"
+            why = "etcd did not answer" if self._unanswered else "it was paused, or too busy to contact etcd"
             raise Deposed(f"leadership of {self.node} ran out after {self._ttl_s - self._margin_s:g} s: {why}")
         # Two members are tried, no more: the control loop has other things to do, and is back here soon.
         budget_s = min(remaining, 2 * self._store.config.attempt_timeout_s)
@@ -327,7 +327,7 @@ class Leadership:
         leader, writes = result.entries.get(LEADER), result.entries.get(WRITES)
         if leader is None or not self._is_ours(leader, token) or writes is None:
             self._step_down()
-            raise Deposed(f"{self.node} does not lead any more: the leader key is another's")
+            raise Deposed(f"{self.node} does not lead any more: another node holds the leader key")
         if writes.value == attempt:
             self._last_write = writes.mod_revision
             return True

@@ -212,7 +212,7 @@ class Membership:
         info = replace(info, node=self._info.node, id=self._info.id, ttl_s=self._info.ttl_s)
         mine = self._store.get(self._key)
         if mine is None or mine.lease != self._lease:
-            raise LeaseLost(f"{self._info.node} is no member any more")
+            raise LeaseLost(f"{self._info.node} is no longer a member")
         self._store.compare_and_put(self._key, Leased(asdict(info), self._lease), mine.mod_revision)
         self._info = info
 

@@ -161,15 +161,15 @@ class Requests:
                 code = code if isinstance(code, int) and 0 < code < 256 else Exit.ERROR
                 raise RequestRefused(str(message.get("message")), code)
             if message.get("state") == "another leader" and taken_by:
-                raise LeaderGone(f"{taken_by} had taken the request ({ticket.kind}) and leads no more")
+                raise LeaderGone(f"{taken_by} had taken the request ({ticket.kind}) and is no longer the leader")
             if message.get("state") == "progress":
                 on_progress(message.get("body"))
 
 
 def _nobody_took(ticket: RequestHandle, timeout_s: float) -> RequestTimeout:
     return RequestTimeout(
-        f"no leader took the request ({ticket.kind}) within {timeout_s:g} s, and it was called off: nothing was done. "
-        "`hamgr status` says who leads, and why nobody does"
+        f"no leader took the request ({ticket.kind}) within {timeout_s:g} s, and it was canceled: nothing was done. "
+        "`hamgr status` shows the leader, or why there is none"
     )
 
 

@@ -24,7 +24,7 @@ class StoredRecord:
         """What is there now; empty when nothing is. Raises StoreUnavailable, Unreadable."""
         entry = self._store.get(self._key)
         if entry is not None and not isinstance(entry.value, dict):
-            raise Unreadable(f"{self._store.full_key(self._key)} in etcd is no JSON object: correct or delete it")
+            raise Unreadable(f"{self._store.full_key(self._key)} in etcd is not a JSON object: correct or delete it")
         self._revision = 0 if entry is None else entry.mod_revision
         return {} if entry is None else dict(entry.value)
 

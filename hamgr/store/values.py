@@ -101,7 +101,7 @@ def entry_of(kv: Any) -> Entry:
 
 
 def _no_constant(name: str) -> Json:
-    raise ValueError(f"{name} is no number that can be used")
+    raise ValueError(f"{name} is not a usable number")
 
 
 def _bounded_int(digits: str) -> int:

@@ -28,20 +28,20 @@ _LOCAL = "127.0.0.1:9435"
     "--token-file",
     type=click.Path(path_type=Path, dir_okay=False, readable=False),
     metavar="FILE",
-    help="What opens the page. Default: web.token-file in the settings, or a new token, which is printed.",
+    help="File with the access token. Default: web.token-file in the settings, or a new token, which is printed.",
 )
 @click.pass_context
 def web(ctx: click.Context, listen: str | None, token_file: Path | None) -> int:
-    """Show the cluster as a page that follows it: what runs where, the transition, incidents, fences with their proofs.
+    """Serve a live status page: resources, the current transition, incidents and fences.
 
-    It only reads, and only from etcd. Whoever opens it needs the token that its address has.
+    The page is read-only and uses only etcd. Opening it requires the token in the printed address.
     """
     asked = target(ctx)
     configured, file = web_settings(asked)
     listen, token_file = listen or configured or _LOCAL, token_file or file
     host, _, port = listen.rpartition(":")
     if not host or not port.isdigit() or int(port) > 65535:
-        raise click.UsageError(f"'{listen}' is no address to listen on: write HOST:PORT, as in {_LOCAL}", ctx)
+        raise click.UsageError(f"'{listen}' is not a listen address: write HOST:PORT, as in {_LOCAL}", ctx)
     token = secrets.token_urlsafe(18) if token_file is None else _read(token_file)
     store = open_store(asked)
     try:
@@ -50,7 +50,7 @@ def web(ctx: click.Context, listen: str | None, token_file: Path | None) -> int:
         told = f"?token={token}" if token_file is None else f"?token=... with the token of {token_file}"
         asyncio.run(_serve(app, host.strip("[]"), int(port), f"http://{host}:{port}/{told}"))
     except OSError as error:
-        text = f"nothing can be served at {listen}: {error.strerror or error}; choose another address with --listen"
+        text = f"cannot listen on {listen}: {error.strerror or error}; choose another address with --listen"
         raise CommandError(text, Exit.UNAVAILABLE) from None
     finally:
         store.close()

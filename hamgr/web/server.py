@@ -34,7 +34,7 @@ def application(source: Source, token: str) -> web.Application:
             entered.set_cookie(_COOKIE, token, httponly=True, samesite="Strict", path="/")
             raise entered
         if not hmac.compare_digest(request.cookies.get(_COOKIE, "").encode(), token.encode()):
-            return _told(401, "This page is for who has its token: open the address that `hamgr web` has printed.")
+            return _told(401, "This page needs a token: open the address that `hamgr web` has printed.")
         answer = await handler(request)
         if not answer.prepared:
             answer.headers.update({"Content-Security-Policy": _POLICY, "Referrer-Policy": "no-referrer"})

@@ -94,4 +94,4 @@ def test_nothing_to_play_is_a_sentence_and_an_exit_code(home):
     alone = [*as_ordinary_user(home), sys.executable, "-m", "hamgr_sandbox.demo", "--only", "host-partitioned"]
     done = subprocess.run(alone, cwd=home, capture_output=True, text=True, check=False)
     assert done.returncode == 77
-    assert done.stderr.startswith("demo: nothing to play: host cut off, still writing: left out: without root")
+    assert done.stderr.startswith("demo: nothing to run: host cut off, still writing: left out: without root")

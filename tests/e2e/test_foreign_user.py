@@ -53,7 +53,7 @@ def test_a_move_waits_for_a_backup_beside_the_database_and_its_node_is_not_fence
         assert (done.returncode, "pod default/backup" in done.stdout) == (code, True), done
     assert live.hamgr("standby", host, "--anyway").returncode == 0
     live.wait(lambda: any(each.code == "held-up" and "backup" in each.text for each in live.status().findings))
-    live.wait(lambda: any(re.search("is down.*: the stop of .* held up", each.text) for each in live.status().findings))
+    live.wait(lambda: any(re.search("is down.*: the stop of .* delayed", each.text) for each in live.status().findings))
     # End the backup as a new attempt begins: a stop whose time runs out during the detach has failed.
     seen = live.events()
     live.wait(lambda: any(e.code == "put_off" and "backup" in e.text and e not in seen for e in live.events()))

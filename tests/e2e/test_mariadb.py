@@ -69,7 +69,7 @@ def test_a_pod_that_is_evicted_from_a_disk_that_hangs_is_not_waited_for_until_th
     result = play(stage, replace(hung, strike=strike), 1_200_001, quiet_display(), PATIENCE_S)
     assert (result.back, result.found, result.duplicates, result.second_writer) == (True, result.acked, 0, False)
     stops = [event.text for event in stage.events() if event.text.startswith("stop of mariadb")]
-    assert "its processes do not end" in stops[-1]
+    assert "its processes do not exit" in stops[-1]
 
 
 def test_a_full_disk_is_critical_and_moves_nothing(stage):

@@ -72,7 +72,7 @@ def test_a_node_is_emptied_and_what_that_means_is_told_before(live):
     last = live.host()
     refused = live.hamgr("drain", last)
     assert refused.returncode != 0
-    assert "database has no other place" in refused.stdout
+    assert "database can run on no other node" in refused.stdout
     assert "will be down until" in refused.stderr
     assert live.host() == last
     for node in (host, *others):
@@ -87,7 +87,7 @@ def test_the_cluster_file_is_changed_rolled_back_and_never_by_surprise(live, tmp
     changed = live.hamgr("set", "kv", "meta.migration-threshold=7")
     assert changed.returncode == 0, changed.stderr
     assert "+" in changed.stdout
-    assert "nothing: what runs goes on as it is" in changed.stdout
+    assert "nothing: running resources are not affected" in changed.stdout
     stale = tmp_path / "stale.yaml"
     stale.write_text(live.hamgr("config", "show", str(first)).stdout + "# edited\n")
     refused = live.hamgr("config", "apply", str(stale))
@@ -158,7 +158,7 @@ def test_an_agents_action_by_hand_and_what_agents_do(live):
     try:
         refused = live.hamgr("debug", "start", "kv", "--node", other)
         assert refused.returncode == 69
-        assert f"first comes start disk on {other}, stop disk on {host}" in refused.stderr
+        assert f"it must follow start disk on {other}, stop disk on {host}" in refused.stderr
         assert live.host() == host
         for task in ("stop", "start"):
             if task == "stop":
@@ -182,7 +182,7 @@ def test_a_drill_measures_what_a_fault_costs_and_leaves_the_cluster_as_it_was(li
     host = live.host()
     refused = live.hamgr("drill", "container", "kv")
     assert refused.returncode == 64
-    assert "Say --yes" in refused.stderr
+    assert "Pass --yes" in refused.stderr
     done = told(live, "drill", "container", "kv", "--yes", "--window", "3min")
     (application,) = done["applications"]
     assert (application["resource"], application["before"]) == ("kv", host)

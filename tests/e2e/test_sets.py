@@ -135,7 +135,7 @@ def test_a_switchover_by_order(kvs: LiveSet) -> None:
         kvs.live.wait(lambda: kvs.live.attributes(there).get(f"reads-{other}") == "yes")
         done = kvs.live.hamgr("switchover", "set")
         assert done.returncode == 0, done.stderr
-        assert f"{other} on {kvs.promoted()[1]} takes writes; there were none for" in done.stdout
+        assert f"{other} on {kvs.promoted()[1]} takes writes; writes paused for" in done.stdout
         kvs.await_whole()
     assert kvs.promoted()[0] == other  # it does not go back by itself
     overrides = kvs.live.store.get("state/overrides")
@@ -152,7 +152,7 @@ def test_the_role_alone_is_moved(kvs: LiveSet) -> None:
         kvs.live.wait(lambda: kvs.live.attributes(there).get(f"reads-{other}") == "yes")
         done = kvs.live.hamgr("move", "set", there, "--promoted")
         assert done.returncode == 0, done.stderr
-        assert f"{other} on {there} takes writes; there were none for" in done.stdout
+        assert f"{other} on {there} takes writes; writes paused for" in done.stdout
         kvs.live.wait(lambda: kvs.promoted()[1] == there and kvs.whole())
     assert re.search(rf"{there}\W+Promoted", kvs.live.hamgr("locate", "set").stdout)
     kvs.live.hamgr("clear", "set")

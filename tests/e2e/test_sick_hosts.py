@@ -78,7 +78,7 @@ def test_a_kubelet_that_does_not_work(live: LiveCluster, how: str) -> None:
     assert live.host() != host
     (record,) = live.fences()[fences:]
     assert (record.target.node, record.outcome) == (host, Outcome.SUCCEEDED)
-    told = [event.text for event in live.events() if "its kubelet cannot change that" in event.text]
+    told = [event.text for event in live.events() if "its kubelet cannot recover it" in event.text]
     assert "Kubernetes counts its node as not ready" in told[-1]
 
 
@@ -173,7 +173,7 @@ def test_a_crash_while_the_controller_manager_is_away(live: LiveCluster) -> None
     try:
         live.sandbox.crash(host)
         live.wait(lambda: live.moved_from(host) and live.resource("clients").nodes not in ((), (host,)))
-        live.wait(lambda: any("controller manager" in finding.text for finding in live.status().findings))
+        live.wait(lambda: any("controller-manager" in finding.text for finding in live.status().findings))
     finally:
         live.sandbox.start("controllers")
         live.sandbox.start(host)

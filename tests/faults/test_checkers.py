@@ -175,17 +175,16 @@ def test_what_may_have_begun_or_not_ended_counts_as_running(doubt: str) -> None:
 
 
 def test_a_row_tells_what_each_level_of_a_fence_failed_of() -> None:
-    assert str(SEEN) == "n1 by volume, succeeded: the scheduler asked for it: n1 fell silent"
+    assert str(SEEN) == "n1 by volume, succeeded: the scheduler requested it: n1 fell silent"
     tried = (
         Tried("node", 1, "device-unproved", {"device": "switch", "node": "n1", "state": "on"}),
         Tried("node", 2, "node-restarted", {"node": "n1", "boot_id": "b2"}),
     )
     failed = replace(FENCE, outcome=Outcome.FAILED, proofs=(), tried=tried)
     assert str(replace(SEEN, record=failed)) == (
-        "n1 by volume, failed: the scheduler asked for it: n1 fell silent; "
-        "node (attempt 1): device-unproved (fence device switch does not confirm that node n1 is off (it says on)); "
-        "node (attempt 2): node-restarted "
-        "(node n1 has started again (boot id b2) after it was proved off, and may run its pods again)"
+        "n1 by volume, failed: the scheduler requested it: n1 fell silent; node (attempt 1): device-unproved (fence "
+        "device switch does not confirm that node n1 is off (it says on)); node (attempt 2): node-restarted (node n1 "
+        "has rebooted (boot id b2) after it was confirmed off, and may run its pods again)"
     )
 
 

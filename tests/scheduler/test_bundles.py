@@ -329,10 +329,10 @@ ODD = {
         "replicas-per-host counts as 1",
         1,
     ),
-    "no address": ('<docker image="x"/><network ip-range-start="fe80::1"/>', "is no IPv4 address to count up from", 1),
+    "no address": ('<docker image="x"/><network ip-range-start="fe80::1"/>', "is not an IPv4 address", 1),
     "end of range": (
         '<docker image="x" replicas="2"/><network ip-range-start="10.0.254.9"/>',
-        "is no IPv4 address to count up from",
+        "is not an IPv4 address",
         2,
     ),
     "no target": (

@@ -59,7 +59,7 @@ def simulate(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Callable[[st
 
 
 REFUSED = {
-    "not XML": ("nodes: [a, b]\n", "`cibadmin --query` prints"),
+    "not XML": ("nodes: [a, b]\n", "as printed by `cibadmin --query`"),
     "empty": ("", "is empty"),
     "truncated": (cib(A)[:300], "not well-formed"),
     "binary": (bytes(range(256)), "not UTF-8"),

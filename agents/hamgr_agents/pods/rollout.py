@@ -44,8 +44,8 @@ _PINNED = "pinned_template"  # in the meta: the template that all steps of an ac
 _VERDICT_S = 5.0  # of a start's time, to record that its trial has failed
 _ROLLBACK_LIMIT_S = 24 * 3600.0  # reported once, so it grants one more timeout
 _NO_WAY_BACK = (
-    "hamgr does not go back to the template that last served, because the new image may have upgraded the data. "
-    "Correct the template; restore the old image only if it can read the data"
+    "hamgr does not roll back to the last working template, because the new image may have upgraded the data. Correct "
+    "the template; restore the old image only if it can read the data"
 )
 
 
@@ -141,7 +141,7 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
 
     def _reject(self, ctx: ActionContext, template: Obj, why: str) -> None:
         """Delete the pod of a failed trial and record the failure."""
-        ctx.in_progress("going back to the template that last served", _ROLLBACK_LIMIT_S)
+        ctx.in_progress("rolling back to the last working template", _ROLLBACK_LIMIT_S)
         if (pod := self._our_pod(ctx)) is not None and _is_made_of(pod, template):
             with suppress(Conflict):  # the start replaces it
                 delete_gracefully(access(ctx).kube, pod)
@@ -172,7 +172,9 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         with suppress(TemplateError):  # reported below
             served = _read(ctx).served if ctx.text("template_from") else None
             if served is not None and self._template(ctx) != served:
-                return ActionResult(Ocf.ERR_GENERIC, f"{ctx.name} is not parked: its template has not served yet")
+                return ActionResult(
+                    Ocf.ERR_GENERIC, f"{ctx.name} is not parked: its template has not started successfully yet"
+                )
         return super().park(ctx)
 
     def monitor(self, ctx: ActionContext) -> ActionResult:
@@ -266,7 +268,7 @@ def _pin(ctx: ActionContext, template: Obj) -> ActionContext:
 
 
 def _describe_rollback(history: TemplateHistory) -> str:
-    return f"it runs the template that last served, because the new one failed: {history.reason}"
+    return f"it runs the last working template, because the new one failed: {history.reason}"
 
 
 def _delete_parked_pods(ctx: ActionContext) -> None:

@@ -199,7 +199,9 @@ class PodStart(PodBase):
         if pod is None or self._is_leftover(ctx, pod):
             return self._create(ctx, wanted, begun, pod)
         if not is_ours(pod, ctx.cluster, ctx.name):
-            return ActionResult(Ocf.ERR_GENERIC, f"a pod {name} exists that is not this resource's: delete it first")
+            return ActionResult(
+                Ocf.ERR_GENERIC, f"a pod {name} exists that does not belong to this resource: delete it first"
+            )
         judged = judge_pod(pod)
         if judged.state is PodState.TERMINATING:
             why = f"an earlier pod {name} is still being stopped"  # the watch tells of its end
@@ -214,10 +216,10 @@ class PodStart(PodBase):
         is_replaced = is_outdated_parked_pod(pod, wanted) or (is_superseded and judged.state is not PodState.READY)
         if judged.state is PodState.ENDED or is_replaced:
             delete_gracefully(access(ctx).kube, pod)
-            return f"an earlier pod {name} has to go first"
+            return f"an earlier pod {name} must be deleted first"
         if judged.state is PodState.BLOCKED and not has_run(pod) and (missing := self._missing(ctx, wanted)):
             delete_gracefully(access(ctx).kube, pod)  # what waits must not come alive by itself
-            return f"pod {name} has to go first: {missing}"
+            return f"pod {name} must be deleted first: {missing}"
         if ANNOTATION_PARKED in annotations_of(pod):
             with _CLAIM_LOCKS.of(self._contested(ctx, pod)[0]):
                 if (rival := self._rival(ctx, pod)) is not None:
@@ -265,7 +267,7 @@ class PodStart(PodBase):
         if sick is not None and sick.rc is Ocf.DEGRADED:
             begun.full = sick.reason
             delete_gracefully(access(ctx).kube, pod)
-            return f"pod {name_of(pod)} has to go first: {sick.reason}"
+            return f"pod {name_of(pod)} must be deleted first: {sick.reason}"
         begun.crashed_at = begun.crashed_at or ctx.clock()
         return judged.why if ctx.clock() - begun.crashed_at < _LOOK_AT_DISK_S else ""
 
@@ -299,7 +301,7 @@ class PodStart(PodBase):
         if begun.full:
             return waiting(f"pod {name} cannot start: {begun.full}")
         if begun.was_coming_up and _is_cordoned(ctx):  # with a new pod there, `kubectl drain` would say "drained"
-            return waiting(f"pod {name} was taken off the cordoned node {ctx.node} while it started")
+            return waiting(f"pod {name} was evicted from the cordoned node {ctx.node} while it started")
         with _CLAIM_LOCKS.of(self._contested(ctx, wanted)[0]):
             if (rival := self._rival(ctx, wanted)) is not None:
                 return self._beside(ctx, wanted, rival)
@@ -354,7 +356,8 @@ class PodStart(PodBase):
                 return ActionResult(Ocf.ERR_GENERIC, answer.broken)
             if answer.trouble and not answer.heard:
                 return (
-                    f"{answer.trouble}, though its kubelet says it is ready: does a NetworkPolicy keep the nodes out?"
+                    f"{answer.trouble}, though its kubelet says it is ready: check whether a NetworkPolicy blocks "
+                    "traffic from the nodes"
                 )
             return answer.trouble or ActionResult(Ocf.OK, answer.remark or answer.degraded)
         if judged.state in (PodState.BLOCKED, PodState.CRASHING, PodState.ENDED):
@@ -447,7 +450,10 @@ class PodStart(PodBase):
                 if (found.get("spec") or {}).get("volumeName"):
                     break
             else:
-                return f"claim {namespace}/{claim} has no volume yet, and the agent `volume` alone has one made"
+                return (
+                    f"claim {namespace}/{claim} has no volume yet: add a resource with the agent `volume` to "
+                    "provision one"
+                )
         return ""
 
 
@@ -467,7 +473,7 @@ def _is_cordoned(ctx: ActionContext) -> bool:
 
 
 def _describe_rival(pod: Obj, rival: Rival) -> str:
-    return f"pod {name_of(pod)} may not start beside another user of its disk: {rival.with_advice}"
+    return f"pod {name_of(pod)} cannot start while another pod uses its disk: {rival.with_advice}"
 
 
 def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None) -> None:

@@ -54,7 +54,7 @@ class PodStop(PodBase):
         if not any(ctx.text(source) for source in _SOURCES):
             namespace = self._namespace_by_labels(ctx)
             if namespace is None:
-                return ActionResult(Ocf.OK, f"no pod of {ctx.name} exists on {ctx.node}, in whatever namespace")
+                return ActionResult(Ocf.OK, f"no pod of {ctx.name} exists on {ctx.node}, in any namespace")
             ctx = replace(ctx, params={**ctx.params, "namespace": namespace})
 
         in_the_way = clearing(ctx, (), (ctx.text("namespace"), ctx.name))
@@ -91,10 +91,12 @@ class PodStop(PodBase):
                         killed_at.setdefault(uid_of(pod), ctx.clock() + grace_s)
                 if (deleted_s := ctx.clock() - told_at.setdefault(uid_of(pod), ctx.clock())) >= _SLOW_S:
                     self.request_shutdown(ctx, pod, deleted_s)
-                why = f"pod {name} has been told to stop, and its kubelet on {ctx.node} has not confirmed that"
-                why += "" if has_run(pod) else ", as it does not while it pulls an image for it"
+                why = f"pod {name} is terminating, and its kubelet on {ctx.node} has not confirmed that"
+                why += "" if has_run(pod) else ", which is expected while it pulls an image for the pod"
                 is_excused = may_be_late(ctx, pod)
-                return Due(f"{why}; the API server was away", self.recheck_s, outside=True) if is_excused else why
+                return (
+                    Due(f"{why}; the API server was unreachable", self.recheck_s, outside=True) if is_excused else why
+                )
             if held := why_not_departed(ctx, self._wanted_or_last(ctx)):
                 return wait_for_kubelet(ctx, f"pod {name} was {UNCONFIRMED}: {held}")
             return ActionResult(Ocf.OK)
@@ -122,7 +124,7 @@ class PodStop(PodBase):
         if why := no_kubelet(ctx):  # also where nothing has begun by its last report: it may have since, or yet
             return why
         is_stuck = hangs and has_run(pod)
-        return "its processes do not end, as when they wait for a disk that does not answer" if is_stuck else ""
+        return "its processes do not exit, possibly because their disk is hung" if is_stuck else ""
 
     def _namespace_by_labels(self, ctx: ActionContext) -> str | None:
         """Where the pod is of a resource whose definition is neither configured nor on record; None: nowhere."""

@@ -43,5 +43,8 @@ def keep_replica_account(master: Session, account: str, password: str, *, tls: b
                 "on the master, and REPLICATION SLAVE"
             ) from error
         if not tls:
-            told = f"account {account} requires TLS, which some instance has not, and {barred}: give it REQUIRE NONE"
+            told = (
+                f"account {account} requires TLS, which is not enabled on every instance, and {barred}: give it "
+                "REQUIRE NONE"
+            )
             raise PermissionError(told) from error

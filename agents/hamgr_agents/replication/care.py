@@ -87,7 +87,7 @@ def next_step(
     has, and acknowledges only what comes next. That does not come while one commit waits and another is behind it.
     """
     if not master.semi_sync and not record.alone:  # the record was restored from a backup, or somebody has ordered it
-        return Step(Do.DEGRADE, reason="commits did not wait for a replica, which was not on record")
+        return Step(Do.DEGRADE, reason="commits unexpectedly did not wait for a replica")
     if master.foreign and not record.alone:
         return Step(Do.DOUBT, reason=FOREIGN)
     acknowledging = [n for n, r in replicas.items() if n in record.armed and r.armed and r.receives()]
@@ -99,7 +99,7 @@ def next_step(
     elif master.waits_s >= patience_s and (whole := [n for n in acknowledging if replicas[n].has.covers(master.has)]):
         return Step(Do.VOUCH, min(whole))
     elif master.waits_s and master.copied and not acknowledging:
-        return Step(Do.YIELD, reason="no replica was there while a copy of the data was made")
+        return Step(Do.YIELD, reason="no replica was connected while the data was copied")
     if master.semi_sync and master.dead:
         return Step(Do.DROP, min(master.dead))
     if not degrade and not master.semi_sync:

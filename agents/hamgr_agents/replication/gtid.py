@@ -171,6 +171,6 @@ def _parsed(text: str) -> list[tuple[int, int, int]]:
     for part in filter(None, (each.strip() for each in text.split(","))):
         match = _GTID.fullmatch(part)
         if match is None:
-            raise ValueError(f"{part!r} is no GTID of MariaDB (DOMAIN-SERVER-SEQUENCE)")
+            raise ValueError(f"{part!r} is not a MariaDB GTID (DOMAIN-SERVER-SEQUENCE)")
         found.append((int(match[1]), int(match[2]), int(match[3])))
     return sorted(found, key=lambda gtid: gtid[2])

@@ -211,8 +211,8 @@ def _refuse_init_file(main: Obj) -> None:
     for word in _words(main):
         if word.replace("_", "-").startswith("--init-file"):
             raise TemplateError(
-                f"container {main['name']} has {word}, but a replicated server's init file is hamgr's: "
-                "put settings into my.cnf, and run other statements on the master"
+                f"container {main['name']} has {word}, but hamgr supplies a replicated server's init file: put "
+                "settings into my.cnf, and run other statements on the master"
             )
 
 
@@ -274,7 +274,7 @@ def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, s
     elif len(disks) == 1 or _USUAL_DATA in disks:
         directory = _USUAL_DATA if _USUAL_DATA in disks else next(iter(disks))
     else:
-        raise TemplateError(f"{who} mounts several claims: say by the argument --datadir where its data are")
+        raise TemplateError(f"{who} mounts several claims: specify its data directory with --datadir")
     if "$(" in str(directory):
         raise TemplateError(f"{who} has its data in {directory}: write that without variables")
     if claim := claims.get(volume_at(container, directory)):

@@ -121,7 +121,7 @@ rejoin() {
     if without_innodb; then
         say "InnoDB does not start: is the disk full?"
     elif [ "$code" = 137 ]; then
-        say "the server was killed: has the container too little memory?"
+        say "the server was killed: check the container's memory limit"
     else
         say "it refuses to start as a replica: it is started as it is"
         return 0

@@ -16,7 +16,7 @@ from hamgr_agents.replication.view import Seen
 
 IF_LOST = "Only if that is lost permanently"
 """With which the way out of waiting for a disk begins."""
-SET_BACK = "as when a backup was restored or a disk was set back"
+SET_BACK = "possibly because a backup or a disk snapshot was restored"
 """How an instance comes to lack what it has had."""
 
 
@@ -27,7 +27,7 @@ def loss_order(resource: str = "SET", node: str = "NODE") -> str:
 
 def how_to_choose(resource: str) -> str:
     """What to do where instances have parted, and nothing tells which of them clients have written to."""
-    return f"{loss_order(resource)} goes on with the one on NODE: take the one that was the master last"
+    return f"{loss_order(resource)} promotes the instance on NODE: choose the most recent master"
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,10 +85,10 @@ def judge(
             return Refuse(told, better)
         if better is not None and heard[better].has and heard[better].has.covers(keeps):
             has_more = not own.apart and _is_ahead_of(heard[better], own)
-            other = "" if has_more else f"; {heard[better].name} can be, if you name its node"
+            other = "" if has_more else f"; to promote {heard[better].name}, name its node"
             return Refuse(told + other, better, has_more=has_more)
     if record.master == me:
-        return Promote(f"{own.name} goes on: it was the master, and has its disk")
+        return Promote(f"{own.name} remains the master: it still has its disk")
     awaited = _awaited(record, heard, missing)
     if awaited and not accepted_by:
         return Refuse(f"{own.name} is not promoted: {awaited}. {IF_LOST}: {order or loss_order()}")
@@ -99,7 +99,7 @@ def judge(
     if lacking and better is not None and better != me and not own.trouble:
         if own.state.has_parted(heard[better].state):  # it has not more then, whatever its numbers
             told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
-            return Refuse(f"{told}. Name the node of that one; once it is promoted, a switchover can go back", better)
+            return Refuse(f"{told}. Name that instance's node; once it is promoted, you can switch back", better)
         has_more, other = _is_ahead_of(heard[better], own), heard[better].name
         then = (
             f"promoting {other} instead" if has_more or not accepted_by else f"name the node of {other}, which has them"
@@ -107,10 +107,10 @@ def judge(
         return Refuse(f"{own.name} lacks {_transactions(lacking)}: {then}", better, has_more=has_more)
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
-            return Promote(f"promoted {own.name}: nothing is on record, so the set begins with its data")
+            return Promote(f"promoted {own.name}: the set is new, and is initialized with its data")
         return Promote(f"promoted {own.name}: it has all that was acknowledged")
     if not accepted_by:
-        return Refuse(f"{own.name} lacks {_transactions(lacking)}, and who has them cannot be promoted")
+        return Refuse(f"{own.name} lacks {_transactions(lacking)}, and no instance that has them can be promoted")
     if own.given_up:
         lost = f"all that the set has written without it: {own.trouble}"
     elif lacking:
@@ -118,8 +118,8 @@ def judge(
     elif awaited:
         absent = sorted({record.master or 0, *record.armed} - heard.keys())
         names = " or ".join(missing.get(number, f"instance {number}") for number in absent)
-        lost = f"what only {names} has, after GTID {keeps.shown()}" if keeps else f"all that {names} has"
-        lost += f"; {own.name} is no whole copy: {own.trouble}" if own.trouble else ""
+        lost = f"what only {names} has, after GTID {keeps.shown()}" if keeps else f"all transactions of {names}"
+        lost += f"; {own.name} is not a complete copy: {own.trouble}" if own.trouble else ""
     else:
         lost = f"what it has not applied: {own.trouble}"
     return Promote(f"promoted {own.name} at the request of {accepted_by}, who accepts to lose {lost}", lost)
@@ -184,17 +184,17 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
         return ""
     master = missing.get(record.master, f"instance {record.master}")
     if record.alone == LOST:
-        return f"the disk of {master} is awaited, since {LOST}"
+        return f"waiting for the disk of {master}, since {LOST}"
     if record.alone:
-        told = f"the disk of {master} is awaited, which may hold the only copy of acknowledged rows"
+        told = f"waiting for the disk of {master}, which may hold the only copy of acknowledged rows"
         return f"{told} (at that time: {record.alone})"
     if not record.armed:
-        return f"the disk of {master} is awaited: no replica was acknowledging to it"
+        return f"waiting for the disk of {master}: no replica was acknowledging its writes"
     absent = [missing.get(number, f"instance {number}") for number in sorted(record.armed - heard.keys())]
     if absent:
-        return f"{' and '.join(absent)} may have acknowledged more: awaiting it, or the disk of {master}"
+        return f"{' and '.join(absent)} may have acknowledged more: waiting for it, or the disk of {master}"
     if not highest(each.has for each in heard.values()).covers(had := record.reached.position()):
-        return f"the disk of {master} is awaited: no replica has what one has had, up to {had.shown()}, {SET_BACK}"
+        return f"waiting for the disk of {master}: the replicas have lost transactions, up to {had.shown()}, {SET_BACK}"
     return ""
 
 

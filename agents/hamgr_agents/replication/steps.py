@@ -26,7 +26,7 @@ _EVENTS_A_PAGE = 4096
 _LARGEST_EVENT = 2**30
 _PAUSE_S = 0.01
 _PARTING_S = 0.05
-_SLOW = "it takes longer"
+_SLOW = "it needs more time"
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
 _CLIENTS = (
@@ -283,7 +283,7 @@ def why_unfit(session: Session) -> str:
         return why
     data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
     if data != init_file.parent:  # which is where the pod's scripts look
-        return f"its data are in {data}, not in {init_file.parent}: name that by --datadir in the container's arguments"
+        return f"its data is in {data}, not in {init_file.parent}: set --datadir in the container's arguments"
     return ""
 
 
@@ -301,7 +301,7 @@ def close_for_writes(session: Session, until: float, ended: dict[int, str] | Non
         before = end_clients(session, ended)
         while before & end_clients(session, ended):
             if time.monotonic() >= until:
-                raise NotYet("its clients' connections do not end")
+                raise NotYet("its client connections have not closed")
             time.sleep(_PAUSE_S)
     except NotYet:
         session.run("SET GLOBAL read_only = 0")

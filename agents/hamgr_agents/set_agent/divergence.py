@@ -45,7 +45,7 @@ class DivergenceLedger(SetAccess):
             of, known = self._ledger.get(ctx.instance, ("", Cached("", 0.0)))
         if of == name and known.until > ctx.clock() and (own is None or own.written is not None):
             return known.value
-        silent = f"the sidecar of pod {uid_of(pod)} is silent about {name}"
+        silent = f"the sidecar of pod {uid_of(pod)} has not reported on {name}"
         try:
             entry = ledger_entry(self._sidecar(ctx, pod, key), name, beyond)
             self._since(silent, False)

@@ -114,7 +114,9 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                 stop_reconnecting(login, access(ctx).kube.admit)
         except (pymysql.MySQLError, OSError, Away) as error:
             return ActionResult(Ocf.ERR_GENERIC, said(error))
-        return ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "nothing comes from the master")
+        return (
+            ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "it receives nothing from the master")
+        )
 
     def notify(self, ctx: ActionContext) -> ActionResult:
         """After a promotion the others follow the new master at once, not at their next monitor."""
@@ -132,7 +134,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
             try:
                 self._apply_event_setting(ctx, self._group(ctx))
             except (pymysql.MySQLError, OSError, Away, ValueError, KeyError, KubeError) as error:
-                return ActionResult(Ocf.OK, f"its event scheduler is left to the next monitor: {said(error)}")
+                return ActionResult(Ocf.OK, f"the next monitor will set its event scheduler: {said(error)}")
         return super().reload_agent(ctx)
 
     def _apply_event_setting(self, ctx: ActionContext, group: Group) -> None:
@@ -182,7 +184,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
                     note_events(group, session, seen)
                 self._apply_event_setting(ctx, group)
                 writes = state.writes or (
-                    "for space on its disk, at which it looks once a minute" if seen.without_space else ""
+                    "for space on its disk, and retries once a minute" if seen.without_space else ""
                 )
                 attributes = {
                     **instance_attributes(ctx, SCORE_MASTER, state.told, "yes"),
@@ -246,7 +248,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
         """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""
         lasts_s = ctx.clock() - self._unseen.setdefault(ctx.instance, ctx.clock())
-        told = f"nobody can see how far behind it is: {why}"
+        told = f"its replication lag is unknown: {why}"
         return {f"{READS}{ctx.instance}": told} if lasts_s > ctx.seconds("max_lag") else {}
 
     def _is_time_for_certificates(self, ctx: ActionContext) -> bool:
@@ -278,9 +280,11 @@ def _restore_settings(
     try:
         drift.set_back(group, changed)
     except (pymysql.MySQLError, OSError) as error:
-        why = f"{drift.told(changed)}, and hamgr cannot set that back: {said(error)}"
+        why = f"{drift.told(changed)}, and hamgr cannot revert that: {said(error)}"
         return replace(result, attributes={**result.attributes, f"{UNSAFE}{ctx.instance}": why})
-    return replace(result, reason=f"{drift.told(changed)}: that is set back, or writes could be lost", acted=True)
+    return replace(
+        result, reason=f"{drift.told(changed)}: hamgr reverts that, because writes could be lost", acted=True
+    )
 
 
 def _misconfigured(ctx: ActionContext, result: ActionResult, problem: str) -> dict[str, str | None]:

@@ -71,7 +71,7 @@ class InstanceStart(SetAccess):
         if (record.master is None or record.anew or is_void) and (former := self._find_former_name(ctx)):
             ours = {LABEL_CLUSTER: ctx.cluster, LABEL_RESOURCE: former}
             if any(not has_ended(pod) for pod in access(ctx).cache.list(POD, labels=ours)):
-                told = f"its data are those of {former}, of which something still runs"
+                told = f"its data belongs to {former}, which is still running"
                 return waiting(told)
             ctx.record.take_over(former, found)
             record = before = from_json(ctx.record.read())
@@ -82,7 +82,7 @@ class InstanceStart(SetAccess):
             record = from_json(ctx.record.update(lambda now: anew if from_json(now) == before else now))
         if ctx.number != (record.master or 0) and (record.master is None or record.anew):
             first = ctx.instance.replace(f":{ctx.number}", f":{record.master or 0}")
-            return waiting(f"{first} is promoted first: its data are the set's")
+            return waiting(f"{first} is promoted first, because it has the set's initial data")
         return None
 
     def _find_former_name(self, ctx: ActionContext) -> str:
@@ -112,7 +112,9 @@ class InstanceStart(SetAccess):
         """No set begins on claims that their StatefulSet may delete. To refuse one that has begun would keep no claim,
         and cost its failover."""
         if (first := before_scaling(workload)) and not _has_begun(ctx):
-            raise TemplateNotThere(f"StatefulSet {name_of(workload)} lends no template to a set: {first}hamgr runs it")
+            raise TemplateNotThere(
+                f"StatefulSet {name_of(workload)} cannot be the template of a set: {first}hamgr runs it"
+            )
 
     def _completed(self, ctx: ActionContext, template: Obj) -> Obj:
         try:
@@ -145,7 +147,9 @@ class InstanceStart(SetAccess):
         except ValueError as error:
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: {error}")
         if ctx.number in record.replaced or _reseed_request(ctx, record):
-            return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: it has to follow the master first")
+            return ActionResult(
+                Ocf.ERR_GENERIC, f"{ctx.instance} is not parked: it must replicate from the master first"
+            )
         return super().park(ctx)
 
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
@@ -162,7 +166,7 @@ class InstanceStart(SetAccess):
             with self._guard:
                 self._failed_copies[ctx.instance] = Cached(in_vain, ctx.clock() + _EMPTY_S)
             delete_gracefully(access(ctx).kube, pod)  # another node would not help it, and it learns of no donor
-            return f"pod {name_of(pod)} has to go first: {_why_no_data(pod)}"
+            return f"pod {name_of(pod)} must be deleted first: {_why_no_data(pod)}"
         with self._guard:
             self._failed_copies.pop(ctx.instance, None)  # it may get its copy, and soon have the only one
         if judged.state in _COMES_UP and is_preparing(pod):
@@ -288,4 +292,4 @@ def _donors_of(pod: Obj) -> str:
 def _why_no_data(pod: Obj) -> str:
     if _donors_of(pod) == NOBODY:
         return "its disk is empty, and no instance can give it a copy of the data yet"
-    return "who was to give it a copy of the data runs no more"
+    return "the instance it was to copy the data from has stopped"

@@ -33,4 +33,6 @@ def describe_format(data: bytes) -> str:
         return "This is a bzip2 archive, not a CIB: unpack it with `bunzip2` first."
     lines = [line.strip() for line in data[:65536].decode("utf-8-sig", "replace").splitlines()]
     found = (advice for line in lines for pattern, advice in _FORMATS if re.match(pattern, line))
-    return next(found, "This is no CIB, which `cibadmin --query` prints; the name of a cluster file ends in .yaml.")
+    return next(
+        found, "This is not a CIB, as printed by `cibadmin --query`; the name of a cluster file must end in .yaml."
+    )

@@ -81,6 +81,6 @@ def _told(one: Away) -> str:
 
 def in_short(hit: str, away: Sequence[Away], whole_s: float | None) -> str:
     """The same as a sentence, for the record."""
-    told = [f"{one.resource} {'not back' if one.away_s is None else f'away for {one.away_s:.2f} s'}" for one in away]
+    told = [f"{one.resource} {'not back' if one.away_s is None else f'down for {one.away_s:.2f} s'}" for one in away]
     state = "not recovered within the timeout" if whole_s is None else f"recovered after {whole_s:.1f} s"
     return "; ".join([hit, *told, state])

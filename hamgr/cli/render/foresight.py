@@ -14,7 +14,7 @@ _VERBS = {
     "recover": "is recovered: from {source} to {dest}",
     "restart": "restarts on {dest}",
     "migrate": "migrates from {source} to {dest} while it runs",
-    "reload": "takes over its new parameters on {dest} while it runs",
+    "reload": "reloads its parameters on {dest} while it runs",
     "promote": "is promoted on {dest}",
     "demote": "is demoted on {source}",
     "re-promote": "is demoted and promoted again on {dest}",
@@ -47,13 +47,11 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         verb = _VERBS.get(str(one["action"]), str(one["action"])).format_map({"source": "", "dest": "", **one})
         blocked = " (BLOCKED: it cannot be done now)" if one.get("blocked") else ""
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
-        away = f", away for about {_about(usual_ms[name])}" if comes_back else ""
+        away = f", down for about {_about(usual_ms[name])}" if comes_back else ""
         if away and name in seen.in_turn:
             away += ", plus the start of its dependencies and up to 10 s to create the pod"
         elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
-            away += (
-                ", once a parked pod is ready there (up to 10 s; where none can be parked it is away for those, too)"
-            )
+            away += ", once a parked pod is ready there (up to 10 s, which add to the downtime if no pod can be parked)"
         yield f"  {name} {verb}{away}{blocked}"
     yield from (f"  {wait.reason}" for wait in seen.postponed)
 

@@ -16,6 +16,9 @@ _LONGEST = 200
 _UID = re.compile(r" \(UID [0-9a-f-]{36}\)")
 _DIGEST = re.compile(r"\b(csi-[0-9a-f]{8})[0-9a-f]{56}\b")
 # What was waited for until a step of that kind.
+STEP_LABELS = {"ordered": "requested"}
+"""The steps whose label differs from their code in JSON."""
+
 _WAITED = {
     "noticed": "noticing",
     "failed": "noticing",
@@ -64,8 +67,9 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
         lines += [f"  {title if first else '':<7} {text}" for first, text in _marked(texts)]
     lines += ["", "Timeline, in seconds since it began:"]
     for step in incident.steps:
+        kind = STEP_LABELS.get(step.kind, step.kind)
         who = f" [{step.who}]" if step.who else ""
-        lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {step.kind:<11} {shortened(step.text)}{who}")
+        lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {kind:<11} {shortened(step.text)}{who}")
     return "\n".join(map(escape_controls, lines))
 
 
@@ -75,10 +79,10 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
     yield "when", [f"{day_and_time(incident.began, zone)}, {end}"]
     outages = [told_outage(one, zone) for one in incident.outages]
     if incident.unwatched:
-        outages.append("not known of what was in maintenance: nothing is monitored or recovered then")
+        outages.append("not known for resources in maintenance, which are neither monitored nor recovered")
     if incident.unmeasured:
         outages.append("unknown: the hamgr of that time did not record outages")
-    yield "outage", outages or ["none: nothing that served was interrupted"]
+    yield "outage", outages or ["none: no running resource was interrupted"]
     if parts := phases(incident):
         took: dict[str, float] = {}
         for part in parts:
@@ -91,7 +95,7 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
 def render_list(incidents: Sequence[Incident], zone: tzinfo | None = None) -> str:
     """A line each."""
     if not incidents:
-        return "nothing was interrupted in this time, as far as the record goes"
+        return "no interruption is recorded in this period"
     rows = [("ID", "BEGAN", "OUTAGE", "WHAT")]
     rows += [(str(one.id), day_and_time(one.began, zone), outage_in_short(one), one.cause) for one in incidents]
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
@@ -122,8 +126,8 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     if about:
         return about
     if doc.found:
-        return ["nothing about this one; `hamgr status` has warnings about something else"]
-    return ["nothing: all that should run does, and could fail over now"]
+        return ["nothing for this incident; `hamgr status` has other warnings"]
+    return ["nothing: all enabled resources are running and can fail over"]
 
 
 def told_outage(outage: Outage, zone: tzinfo | None = None) -> str:

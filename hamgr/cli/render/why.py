@@ -76,7 +76,7 @@ def _headline(account: Account) -> str:
     name = f"{account.resource} (in {', in '.join(account.within)})" if account.within else account.resource
     now = f"{name} is {_whereabouts(account.role, account.nodes)}"
     if not account.changes:
-        stays = "stays so" if account.nodes else "stays stopped"
+        stays = "stays there" if account.nodes else "stays stopped"
         return f"{now} and {stays}."
     line = account.changes[0]
     will = _outcome(line, account)

@@ -93,7 +93,7 @@ class ConfigMapSource:
             self._refuse(str(why), found)
         except CompareFailed:
             self._refused = _NOTHING
-            log.info("config_map_again", why="somebody else has changed the cluster file in this moment")
+            log.info("config_map_again", why="the cluster file was changed concurrently")
         except (KubeError, StoreError) as error:
             self._refused = _NOTHING  # nobody has said no
             log.debug("config_map_not_seen", error=str(error))  # the leader has its own troubles with that

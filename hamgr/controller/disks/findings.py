@@ -48,8 +48,8 @@ def foreign_users(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) ->
     """Pods that are not hamgr's and use its claims: by day a second writer, at a failover what keeps it from ending."""
     for pod, used in foreign_pods(pods, claims, cluster):
         text = (
-            f"{foreign_use(pod, used)}: it is a second writer whenever the disk is on its node, and neither a start "
-            "nor a fence by volume goes on beside it; end it, and whatever makes it"
+            f"{foreign_use(pod, used)}: it is a second writer whenever the disk is on its node, and it blocks starts "
+            "and volume fencing; delete it and the workload that creates it"
         )
         yield Finding("foreign-user", text, node=node_of(pod))
 
@@ -66,7 +66,10 @@ def foreign_pods(pods: Iterable[Obj], claims: Iterable[Claim], cluster: str) -> 
 
 def foreign_use(pod: Obj, claim: Claim) -> str:
     """One of them, for people."""
-    return f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(claim)} and is not hamgr's"
+    return (
+        f"pod {namespace_of(pod)}/{name_of(pod)} on {node_of(pod)} uses claim {'/'.join(claim)} and is not managed by "
+        "hamgr"
+    )
 
 
 def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]) -> Iterator[Finding]:
@@ -85,7 +88,7 @@ def busy_workloads(lenders: Mapping[str, Source], workloads: Mapping[Source, Obj
             )
             yield Finding("busy-workload", text, resource=resource)
         elif number_of(resource) is not None and (first := before_scaling(found)):
-            text = f"{source[1]} in namespace {source[0]} lends its template to a set: {first}{resource} keeps its data"
+            text = f"{source[1]} in namespace {source[0]} is the template of a set: {first}{resource} keeps its data"
             yield Finding("busy-workload", text, resource=resource)
 
 
@@ -126,15 +129,18 @@ def shared_disks(
         running = [name for name in ids if name in active]
         first = (running or ids)[0]
         others = tuple(name for name in ids if name != first)
-        why = f"the pods of {listed(ids)} all write to claim {'/'.join(claim)} ({', '.join(modes)}), which one may have"
+        why = (
+            f"the pods of {listed(ids)} all write to claim {'/'.join(claim)} ({', '.join(modes)}), which allows only "
+            "one writer"
+        )
         yield Sharing(claim, first, others, len(running) > 1, why)
 
 
 def shared_disk_findings(shared: Iterable[Sharing]) -> Iterator[Finding]:
     """A second user of a disk: a warning, since it is not started; critical where both run."""
     for entry in shared:
-        then = "both run: stop one" if entry.both else f"{listed(entry.others)} is not started beside {entry.first}"
-        text = f"{entry.why}: {then}. Give each a claim of its own, or make one pod of them"
+        then = "both run: stop one" if entry.both else f"{listed(entry.others)} cannot start alongside {entry.first}"
+        text = f"{entry.why}: {then}. Give each a claim of its own, or merge them into one pod"
         severity = CRITICAL if entry.both else WARNING
         yield Finding("disk-shared", text, severity, entry.others[0])
 
@@ -145,16 +151,16 @@ def doomed_disk(claim: Claim, pvc: Obj | None, pv: Obj | None) -> str:
     named = name_of(pv) if pv is not None else "its PersistentVolume"
     if pvc is not None and is_terminating(pvc):
         return (
-            f"claim {told} is being deleted: kubelets refuse new pods with it, so nothing can start or fail "
-            f"over. Keep the data: {RETAIN.format(pv=named)}, then a new claim with volumeName {named} (clear the "
-            "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file. If it is meant to "
-            "go, as for a restore: `hamgr disable` and `hamgr unmanage` what uses it"
+            f"claim {told} is being deleted: kubelets refuse new pods with it, so nothing can start or fail over. "
+            f"Keep the data: {RETAIN.format(pv=named)}, then create a new claim with volumeName {named} (clear the "
+            "PersistentVolume's spec.claimRef.uid first), and name that one in the cluster file. If the deletion is "
+            "intended, as for a restore: `hamgr disable` and `hamgr unmanage` the resources that use it"
         )
     if pv is not None and is_terminating(pv):
         return (
             f"PersistentVolume {named} of claim {told} is being deleted: it cannot be attached again, so nothing can "
-            f"fail over. Keep the data: {RETAIN.format(pv=named)}, then back them up, and a new PersistentVolume "
-            "of the same driver and handle"
+            f"fail over. Keep the data: {RETAIN.format(pv=named)}, then back it up, and create a new PersistentVolume "
+            "with the same driver and handle"
         )
     return ""
 
@@ -209,7 +215,7 @@ def multi_attach_disks(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) ->
             text = (
                 f"claim {'/'.join(claim)} is for one writer, but its PersistentVolume {volume.pv} is "
                 f"{', '.join(access_modes(pv))}: Kubernetes would give it to any pod on another node as well, so no "
-                "pod is parked and a failover takes up to 10 s longer. Better: ReadWriteOnce alone in both"
+                "pod is parked and a failover takes up to 10 s longer. Set only ReadWriteOnce in both"
             )
             if (setting := explain_multi_attach(pv)) != ", ".join(access_modes(pv)):
                 text = (
@@ -224,13 +230,16 @@ def reclaim_policies(claims: Mapping[Claim, tuple[Obj | None, Obj | None]]) -> I
     policies = ((claim, pv) for claim, (_, pv) in claims.items() if pv is not None)
     found = [(c, pv) for c, pv in policies if (pv.get("spec") or {}).get("persistentVolumeReclaimPolicy") == "Delete"]
     if len(found) > _EACH_NAMED:
-        text = f"{len(found)} PersistentVolumes have reclaim policy Delete (`kubectl get pv`): their data go with their"
-        yield Finding("reclaim-policy-delete", f"{text} claims. Better, for each: {RETAIN.format(pv='NAME')}")
+        text = (
+            f"{len(found)} PersistentVolumes have reclaim policy Delete (`kubectl get pv`): their data is deleted "
+            "with their"
+        )
+        yield Finding("reclaim-policy-delete", f"{text} claims. To keep it, run for each: {RETAIN.format(pv='NAME')}")
         return
     for claim, pv in found:
         text = (
-            f"PersistentVolume {name_of(pv)} has reclaim policy Delete: the data of claim {'/'.join(claim)} go "
-            f"with the claim. Better: {RETAIN.format(pv=name_of(pv))}"
+            f"PersistentVolume {name_of(pv)} has reclaim policy Delete: the data of claim {'/'.join(claim)} is "
+            f"deleted with the claim. To keep it: {RETAIN.format(pv=name_of(pv))}"
         )
         yield Finding("reclaim-policy-delete", text)
 

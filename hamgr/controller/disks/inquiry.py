@@ -30,7 +30,7 @@ def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
     lenders = {p.id: source for p in primitives(cib) if (source := source_of(p)) is not None}
     workloads = read_workloads(kube, cib)
     for namespace, name in sorted(set(lenders.values()) - workloads.keys()):
-        notes.append(f"{name} in namespace {namespace} does not exist: what its template mounts is not known")
+        notes.append(f"{name} in namespace {namespace} does not exist: the volumes of its template are unknown")
     disks: dict[Claim, tuple[Obj | None, Obj | None]] = {}
     for primitive in primitives(cib):
         for claim in claims_used(primitive, workloads, agents):

@@ -89,7 +89,7 @@ class TransitionActions:
                 before = self._cluster_state.state(action.node)
                 self._cluster_state.update(action.node, lambda s: history.clear_failures(s, action.history_id))
                 if self._cluster_state.state(action.node) != before:  # this transition still reckons with them
-                    self._transitions.ask_again(f"the failures of {action.history_id} on {action.node} are forgotten")
+                    self._transitions.ask_again(f"the failures of {action.history_id} on {action.node} are cleared")
             case "rsc", "delete":
                 self._cluster_state.update(action.node, lambda s: history.forget_resource(s, action.history_id))
             case "rsc", "notify":

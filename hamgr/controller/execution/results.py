@@ -85,7 +85,7 @@ class OperationResults:
         run, action = self._transitions.run_with(result.op.key), None
         if result.op.key == MAY_START:
             if self._waiting.answered(result):
-                self._transitions.reschedule(f"what {result.op.name} has waited for may be there")
+                self._transitions.reschedule(f"{result.op.name} may no longer be blocked")
             return
         if run is not None:
             action = run.actions[run.keys[result.op.key]]
@@ -159,7 +159,7 @@ class OperationResults:
         )
         is_up = not failed and result.op.task != "stop"
         if was_degraded and is_up and not history.is_degraded(self._cluster_state.state(node), name):
-            self._recorder.emit("recovered", f"{name} on {node} is as it should be again", node=node, resource=name)
+            self._recorder.emit("recovered", f"{name} on {node} is healthy again", node=node, resource=name)
 
     def _outrank(self, promoted: OpResult) -> None:
         """The last master of a set has its score as such until its next monitor, and would take the role back."""
@@ -218,7 +218,9 @@ class OperationResults:
             is_all = history.fail_counts(state).get(resource) == 1 and history.not_running(state, resource)
             if is_all and history.was_found_gone(state, resource):
                 self._cluster_state.set_state(history.clear_failures(state, resource))
-                self._transitions.ask_again(f"that {resource} was taken off the cordoned node {node} is no failure")
+                self._transitions.ask_again(
+                    f"the eviction of {resource} from the cordoned node {node} does not count as a failure"
+                )
 
     def _cordoned(self) -> set[str]:
         return {rule.node for rule in self._cluster_state.rules if rule.code == CORDONED}
@@ -240,7 +242,7 @@ class OperationResults:
             self._executor.abandon(action.node, {other})  # its monitor
             self._cluster_state.set_state(history.forget_resource(state, other))
             return result
-        return replace(result, rc=Ocf.NOT_RUNNING, reason=f"what is there is {other}")
+        return replace(result, rc=Ocf.NOT_RUNNING, reason=f"found {other}")
 
     def _put_off(self, run: TransitionRun, action: GraphAction, result: OpResult) -> None:
         """An action that was held up until its time was over. It stays on record as under way, like one of an earlier
@@ -250,9 +252,9 @@ class OperationResults:
             run.graph.confirm(action.id)
             return
         run.graph.fail(action.id)
-        text = f"{op.task} of {op.name} on {op.node} is put off: {result.reason}"
+        text = f"{op.task} of {op.name} on {op.node} is deferred: {result.reason}"
         self._recorder.emit("put_off", text, level="warning", node=op.node, resource=op.name)
-        self._transitions.reschedule(f"{op.task} of {op.name} on {op.node} is put off")
+        self._transitions.reschedule(f"{op.task} of {op.name} on {op.node} is deferred")
 
     def _note_waiting(self, run: TransitionRun, action: GraphAction, executed: Result, result: OpResult) -> None:
         """A start that has begun nothing is no failure: it was looked, and the resource is not there."""
@@ -296,7 +298,7 @@ class OperationResults:
         self._cluster_state.set_state(history.set_attributes(before, new))
         state, name = self._cluster_state.state(result.op.node), result.op.name
         if saved := new.get(f"{SAVED}{name}"):
-            text = f"{name} on {result.op.node} had what the set went on without: {saved}"
+            text = f"{name} on {result.op.node} had errant transactions: {saved}"
             self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)
         self._tell_ailing(result, before.attributes.get(f"{AILING}{name}"), state.attributes.get(f"{AILING}{name}"))
         if not history.is_outdated(state, name):  # else it is about to be started again, by such an order maybe
@@ -313,7 +315,7 @@ class OperationResults:
         """An outage that is waited out is no failure, and would be nowhere on record."""
         node, name = result.op.node, result.op.name
         if now and not before:
-            text = f"{name} on {node} does not serve, and is given time: {now}"
+            text = f"{name} on {node} does not serve, and has time to recover in place: {now}"
             told = {
                 **part_of(whole_of(self._cluster.configured.cib, name), name),
                 "before_at": round(result.before_at, 3),
@@ -342,7 +344,7 @@ class OperationResults:
         left = switched.promoted(clone, primitive)
         if (without := left.in_step(instance)) is not left:  # nor is it restarted for that
             self._cluster_state.update(node, lambda state: history.no_longer_outdated(state, instance))
-            text = f"{instance} is promoted, and keeps its data: the others are to be copies of it"
+            text = f"{instance} is promoted, and keeps its data: the other instances will be seeded from it"
             self._recorder.emit("reseed", text, level="warning", node=node, resource=instance)
         self._set_overrides(without)
 

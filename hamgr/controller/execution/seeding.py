@@ -17,4 +17,4 @@ def seed_anew(parts: Parts, instance: str, node: str, by: str, why: str = "") ->
         parts.cluster_state.update(node, lambda state: history.outdated(state, instance))
     told = f"{by} has {instance} reseeded: {why or 'what it has alone is given up'}"
     parts.recorder.emit("reseed", told, level="warning", resource=instance)
-    parts.transitions.reschedule(f"{by} asked for a new seed")
+    parts.transitions.reschedule(f"{by} requested a reseed")

@@ -10,15 +10,15 @@ from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus, some_of
 def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus]) -> str:
     """What waits for a node that is not proved gone, why it is not, and what ends that. fences: newest first."""
     name = node.name
-    waiting = only_on(name, resources) or "what ran there"
+    waiting = only_on(name, resources) or "its resources"
     if _is_proved(name, fences):
-        return f"node {name} is proved gone and its disks are being released; then {waiting} can start elsewhere"
+        return f"node {name} is fenced and its disks are being released; then {waiting} can start elsewhere"
     if not _has_failed(name, fences):
         return f"node {name} has to be fenced: {waiting} can start elsewhere once it is proved gone"
     if node.online:
         return (
             f"node {name} has to be fenced, and that has failed so far: {waiting} will not start elsewhere until it "
-            f"is. hamgr goes on trying; `hamgr fence history {name}` says what fails"
+            f"is. hamgr keeps trying; `hamgr fence history {name}` says what fails"
         )
     return (
         f"node {name} is lost and not proved gone: {waiting} will not start elsewhere until it is. hamgr goes on "

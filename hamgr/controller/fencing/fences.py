@@ -160,8 +160,8 @@ class Fences:
 
     def _sick(self, name: str, text: str) -> str:
         users = [entry.nodes for entry in self._config.topology if any(name in level.devices for level in entry.levels)]
-        needed = f"; it is to switch {', '.join(users)} off" if users else ""
-        return f"{text}{needed} (`hamgr fence test {name}` asks it again)"
+        needed = f"; it is needed to fence {', '.join(users)}" if users else ""
+        return f"{text}{needed} (`hamgr fence test {name}` tests it again)"
 
     @property
     def config(self) -> FencingConfig:

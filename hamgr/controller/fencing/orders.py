@@ -39,7 +39,7 @@ class FenceOrders:
         """Fence a node because somebody asked for it."""
         self._in_flight.give_up(node)
         self._in_flight.end_parking()
-        self._transitions.reschedule(f"{by} has node {node} fenced")
+        self._transitions.reschedule(f"{by} requested fencing of node {node}")
         return self._fences.fence_node(node, why, by, levels)
 
     def fence_pod(self, pod: PodTarget, why: Reason, by: str, levels: tuple[LevelConfig, ...] = ()) -> FenceRecord:
@@ -47,12 +47,12 @@ class FenceOrders:
         self._prefer_standby(pod.resource, pod.node)
         self._in_flight.give_up(pod.node, self._cluster.companions(pod.resource))
         self._in_flight.end_parking()
-        self._transitions.reschedule(f"{by} has pod {pod.name} fenced")
+        self._transitions.reschedule(f"{by} requested fencing of pod {pod.name}")
         return self._fences.fence_pod(self._targets.pod(pod), why, by, levels)
 
     def confirm(self, node: str, why: Reason, word: Confirmation) -> FenceRecord:
         """Take an operator's word that a node is off. Of one that is down nothing runs, and its fence is waited for."""
         if self._cluster_state.membership(node) in UP:
             self._in_flight.give_up(node)
-            self._transitions.reschedule(f"{word.user} says that node {node} is off")
+            self._transitions.reschedule(f"{word.user} confirms that node {node} is off")
         return self._fences.confirm(node, why, word)

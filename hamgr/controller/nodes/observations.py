@@ -143,7 +143,7 @@ class NodeObservations:
             return f"its container runtime hangs: {said}"
         if kube_nodes.condition(obj, "Ready").get("status") != "Unknown" or not self._is_unheard(node):
             return ""
-        return "" if self._were_all_unheard() else "Kubernetes has not heard of it for most of a minute"
+        return "" if self._were_all_unheard() else "it has not reported to Kubernetes for almost a minute"
 
     def _were_all_unheard(self) -> bool:
         """Now, or a moment ago: they come back one after the other. So they go: when the first is given up the others

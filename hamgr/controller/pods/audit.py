@@ -120,7 +120,7 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
     if namespace_of(pod) not in known.namespaces:
         yield found(
             *(Kind.BORROWED, Rule.NONE),
-            f"carries our label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod",
+            f"has the label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod",
         )
     elif known.memberships.get(node) is MembershipState.FENCED and uid_of(pod) not in known.dealt_with:
         if node not in known.being_fenced:
@@ -135,18 +135,18 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
             f"runs on {node}, though {resource} is not in the cluster file: it is stopped",
         )
     elif name_of(pod) != pod_name(resource, node) or namespace_of(pod) not in known.homes[resource]:
-        text = f"runs on {node}, though no instance of {resource} is called that: it is stopped"
+        text = f"runs on {node}, though no instance of {resource} has that name: it is stopped"
         yield found(Kind.MISNAMED, Rule.DELETE, text)
     elif here in known.down and here not in known.expected:
         by_kubernetes = ANNOTATION_PARKED in annotations_of(pod)
         yield found(
             *(Kind.STRAY, Rule.PROBE),
-            f"runs on {node}, where on record {resource} does not: {node} is probed, and it is stopped unless "
-            f"{resource} may run there",
+            f"runs on {node}, where {resource} is recorded as stopped: {node} is probed, and the pod is stopped "
+            f"unless {resource} may run there",
             _KUBERNETES_DID_S if by_kubernetes else 0.0,
         )
     elif here not in known.expected and (unprobed := _why_unprobed(node, known)):
-        text = f"runs on {node} and nobody watches it: nothing is on record of {resource} there, and {unprobed}"
+        text = f"runs on {node} unmonitored: {resource} has no operation history there, and {unprobed}"
         yield found(Kind.UNWATCHED, Rule.NONE, text, _PROBED_SOON_S)
 
 
@@ -161,8 +161,10 @@ def _why_unprobed(node: str, known: Known) -> str:
 
 def _late(lives: bool, node: str, found: Any) -> Finding:
     if lives:
-        text = f"has appeared on {node} after that was fenced: hamgr probes it once {node} is back"
+        text = f"has appeared on {node} after the node was fenced: hamgr probes it once {node} is back"
         late: Finding = found(Kind.LATE, Rule.NONE, text, _PROBED_SOON_S)
         return late
-    fenced: Finding = found(Kind.LATE, Rule.FENCE, f"has appeared on {node} after that was fenced: it is fenced again")
+    fenced: Finding = found(
+        Kind.LATE, Rule.FENCE, f"has appeared on {node} after the node was fenced: it is fenced again"
+    )
     return fenced

@@ -86,7 +86,7 @@ class RequestAnswers:
         if isinstance(answer, Following):
             self._follow(request, answer)
         elif not self._record():  # who is told that it is done can count on the next leader, too
-            raise StoreUnavailable(f"etcd has not taken what {request.kind} has changed")
+            raise StoreUnavailable(f"the changes of {request.kind} could not be stored in etcd")
         elif isinstance(answer, Inquiry):
             self._submit(_inquire, self._queue, request, answer)
         else:
@@ -96,7 +96,9 @@ class RequestAnswers:
         """Raises Refusal when too many follow already: before anything is begun, since nobody would hear of it."""
         self._followers = [thread for thread in self._followers if thread.is_alive()]
         if request.kind in FOLLOWED and len(self._followers) >= _MOST_FOLLOWERS:
-            text = f"{_MOST_FOLLOWERS} commands follow agents already: end one of them, or wait for its end"
+            text = (
+                f"{_MOST_FOLLOWERS} commands are already following agents: stop one of them, or wait for it to finish"
+            )
             raise Refusal(text, Exit.UNAVAILABLE)
 
     def _follow(self, request: Request, answer: Following) -> None:

@@ -54,7 +54,7 @@ class Debugging:
     def trace(self, order: api.Trace) -> Callable[[Tell], api.Traced]:
         """Follow the actions of a resource that is known. Raises Refusal."""
         if not 0 < order.for_s <= _LONGEST_S:
-            raise Refusal(f"{order.for_s:g} s are too long to follow: at most {_LONGEST_S:g} s", Exit.USAGE)
+            raise Refusal(f"cannot follow for {order.for_s:g} s: at most {_LONGEST_S:g} s", Exit.USAGE)
         names = self._instances(order.resource)
 
         def follow(tell: Tell) -> api.Traced:
@@ -86,7 +86,7 @@ class Debugging:
         """Carry out one action of a resource that is known. Raises Refusal."""
         if order.task not in (*_ROLES, "monitor"):
             known = ", ".join(("monitor", *_ROLES))
-            raise Refusal(f"there is no action {order.task!r} to carry out by hand: there are {known}", Exit.USAGE)
+            raise Refusal(f"cannot run action {order.task!r} manually: choose from {known}", Exit.USAGE)
         if not any(part.id == order.resource for part in self._resources() if isinstance(part, Primitive)):
             parts = " or ".join(sorted({base_of(name) for name in self._instances(order.resource)}))
             raise Refusal(f"{order.resource} consists of several resources: name {parts}", Exit.USAGE)
@@ -111,7 +111,7 @@ class Debugging:
             transition = plan(self._leader.observe().with_states(states)).transition
             action = one_action.find(transition, "monitor", resource, order.node)
             if action is None:
-                text = f"{resource} cannot be looked for on {order.node}: the node takes no part, or is in maintenance"
+                text = f"{resource} cannot be probed on {order.node}: the node is offline or in maintenance"
                 raise Refusal(text, Exit.UNAVAILABLE)
             op = self._leader.operation(transition, action)
         return op, self._parts.executor.look(op)
@@ -125,7 +125,7 @@ class Debugging:
             text = f"the cluster manages {resource} and would act on it at the same time: first `hamgr unmanage "
             raise Refusal(f"{text}{name}`, afterwards `hamgr manage {name}`", Exit.UNAVAILABLE)
         if not self._parts.transitions.idle or self._leader.fences.running:
-            text = f"the cluster is at work: nothing was done. `hamgr wait`, then {task} {resource} again"
+            text = f"the cluster is busy: nothing was done. `hamgr wait`, then {task} {resource} again"
             raise Refusal(text, Exit.UNAVAILABLE)
         planned = plan(self._wished(order))
         cib, transition = planned.cib, planned.transition
@@ -135,7 +135,9 @@ class Debugging:
         first = [each for each in one_action.before(transition, action) if not one_action.belongs_to_it(each)]
         if first:
             told = ", ".join(map(one_action.told, first))
-            text = f"{task} of {resource} on {action.node} is not safe by itself: first comes {told}. Nothing was done"
+            text = (
+                f"{task} of {resource} on {action.node} is not safe by itself: it must follow {told}. Nothing was done"
+            )
             raise Refusal(text, Exit.UNAVAILABLE)
         return self._carry_out(transition, action, by)
 
@@ -177,7 +179,7 @@ class Debugging:
             if order.node
             else ""
         )
-        return f"the cluster would not {task} {resource}{on}: {why or running}. `hamgr why {resource}` has more"
+        return f"the cluster would not {task} {resource}{on}: {why or running}. `hamgr why {resource}` shows details"
 
 
 def _followed(op: Op, future: Future[OpResult], listener: Listener, tell: Tell) -> api.Performed:

@@ -80,7 +80,7 @@ class Drills:
 
         Raises Refusal."""
         if not 0 < order.for_s <= _LONGEST_S:
-            raise Refusal(f"{order.for_s:g} s are too long to look: at most {_LONGEST_S:g} s", Exit.USAGE)
+            raise Refusal(f"cannot observe for {order.for_s:g} s: at most {_LONGEST_S:g} s", Exit.USAGE)
         executor = self._parts.executor
 
         def look(tell: Callable[[api.Probed], None]) -> api.Probed:
@@ -110,9 +110,9 @@ class Drills:
     def strike(self, order: api.Drill, by: str) -> Callable[[], api.Struck]:
         """Make the fault, on a cluster that is whole. Raises Refusal."""
         if order.fault not in FAULTS:
-            raise Refusal(f"there is no fault {order.fault!r}: there are {', '.join(FAULTS)}", Exit.USAGE)
+            raise Refusal(f"there is no fault {order.fault!r}: choose from {', '.join(FAULTS)}", Exit.USAGE)
         self._require_whole()
-        self._parts.recorder.emit("drill", f"{by} has begun a drill: {_named(order)}", level="warning", by=by)
+        self._parts.recorder.emit("drill", f"{by} has started a drill: {_named(order)}", level="warning", by=by)
         if order.fault == "leader":
             return self._end_leader
         if order.fault == "node":
@@ -133,7 +133,7 @@ class Drills:
             told = "; ".join(finding.text for finding in doc.found[:3]) or "its status cannot be read"
             raise Refusal(f"cannot start a drill while the cluster has warnings: {told}", Exit.UNAVAILABLE)
         if not self._parts.transitions.idle or self._leader.fences.running:
-            raise Refusal("no drill while the cluster is at work: `hamgr wait`", Exit.UNAVAILABLE)
+            raise Refusal("cannot start a drill while the cluster is busy: `hamgr wait`", Exit.UNAVAILABLE)
 
     def _end_leader(self) -> api.Struck:
         """This very process, as a crash would: whoever looks after it (systemd, a kubelet) starts it again."""
@@ -150,7 +150,7 @@ class Drills:
             found = [pod for space in namespaces for pod in of_resource(kube, cluster, order.target, space)]
             running = [pod for pod in found if node_of(pod) and not is_parked(pod)]
             if not running:
-                raise Refusal(f"{order.target} runs in no pod now", Exit.UNAVAILABLE)
+                raise Refusal(f"{order.target} has no running pod", Exit.UNAVAILABLE)
             pod, at = running[0], time.time()
             if order.fault == "pod":
                 delete_gracefully(kube, pod)

@@ -241,7 +241,7 @@ class RequestHandlers:
             return reason("operator", user=user)
         if anyway:
             return reason("operator-anyway", user=user, doubt=told)
-        then = "`--anyway` fences all the same" if doomed else "Try again in a moment; `--anyway` fences all the same"
+        then = "`--anyway` forces the fence" if doomed else "Try again in a moment; `--anyway` forces the fence"
         raise Refusal(f"nothing was fenced: {told}. {then}", Exit.UNAVAILABLE)
 
     def _plan_fence(self, order: api.PlanFence, by: str) -> Inquiry:
@@ -293,7 +293,7 @@ class RequestHandlers:
         node, kube = self._node(order.node), self._kube
         last = self._fences.last_of(node)
         if kube is None or last is None:
-            raise Refusal(f"node {node} was not fenced, as far as the history goes", Exit.NO_OBJECT)
+            raise Refusal(f"node {node} was not fenced, according to the fence history", Exit.NO_OBJECT)
         self._fences.forgive(last)
         self._cluster_state.unfence(node, last.id)
         self._transitions.reschedule(f"{by} let {node} rejoin")
@@ -307,8 +307,8 @@ class RequestHandlers:
         pod = find_pod(self._cache, name, self._cluster.homes, cluster)
         if pod is None:
             raise Refusal(
-                f"there is neither a node nor a pod of hamgr's called {name!r}: nodes are {_list(self._nodes())}; "
-                "pods are called RESOURCE-NODE, see `hamgr status`",
+                f"there is neither a node nor a managed pod called {name!r}: nodes are {_list(self._nodes())}; pods "
+                "are called RESOURCE-NODE, see `hamgr status`",
                 Exit.NO_OBJECT,
             )
         return pod
@@ -326,12 +326,12 @@ class RequestHandlers:
         node, why = self._node(order.node), reason("operator", user=by)
         if alive := self._sign_of_life(node):
             if not order.anyway:
-                text = f"nothing was confirmed: {alive}. Is it the node that you have looked at? If it is, wait half a "
-                raise Refusal(f"{text}minute for that to be over, or add `--anyway`", Exit.UNAVAILABLE)
+                text = f"nothing was confirmed: {alive}. Check that you named the right node. If so, wait half a "
+                raise Refusal(f"{text}minute for its lease to expire, or add `--anyway`", Exit.UNAVAILABLE)
             why = reason("operator-anyway", user=by, doubt=alive)
         elif doomed := self._doomed(node, None):
             if not order.anyway:
-                text = f"nothing was confirmed: {doomed}. `--anyway` has the pods there removed all the same"
+                text = f"nothing was confirmed: {doomed}. `--anyway` forces the removal of the pods there"
                 raise Refusal(text, Exit.UNAVAILABLE)
             why = reason("operator-anyway", user=by, doubt=doomed)
         word = Confirmation(by, order.reason, self._now())
@@ -354,7 +354,7 @@ class RequestHandlers:
         """Compare a cluster file with the objects in Kubernetes. Nothing is changed."""
         kube, diagnose, applied = self._kube, self._diagnose, self._cluster.file
         if kube is None or diagnose is None:
-            raise Refusal("the leader has no Kubernetes to ask", Exit.UNAVAILABLE)
+            raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
         records = self._cluster_state.records
         inventory = self._observations.take_inventory(records.memberships)
 
@@ -439,9 +439,9 @@ class RequestHandlers:
         value = "on" if order.on else taken_back(self._sets_of(node), "standby", "off")
         wanted = self._cluster_state.overrides.node_attribute(node, "standby", value)
         if order.on and not order.anyway:
-            self._orders.refuse_to_part_from_unmanaged(wanted, "`--anyway` stops the rest all the same")
+            self._orders.refuse_to_part_from_unmanaged(wanted, "`--anyway` forces the other resources to stop")
             sets.refuse_if_writes_would_wait(self._parts, node)
-            self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` stops it all the same")
+            self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` forces the stop")
         self._override(order, by, wanted)
         return api.Done()
 
@@ -469,13 +469,13 @@ class RequestHandlers:
     def _target_role(self, order: api.TargetRole, by: str) -> api.Overridden:
         role = order.role
         if role not in (None, "Stopped", "Started", "Unpromoted", "Promoted"):
-            raise Refusal(f"{role!r} is no role; roles are Stopped, Started, Unpromoted and Promoted", Exit.USAGE)
+            raise Refusal(f"{role!r} is not a role; roles are Stopped, Started, Unpromoted and Promoted", Exit.USAGE)
         resource = self._resource(order.resource)
         if role is not None and any(r.agent.standard == "stonith" for r in self._primitives_of(resource)):
             raise Refusal(
-                f"{resource} does not run anywhere, it stands for what fences nodes, and they would be fenced whatever "
-                "its role: to be without a device take it out of its level in the cluster file, to hold fencing back "
-                "for a while use `hamgr maintenance on`, to be without fencing set fencing-enabled: false there",
+                f"{resource} represents fencing and does not run anywhere, so its role has no effect. To stop using a "
+                "device, remove it from its level in the cluster file; to pause fencing, use `hamgr maintenance on`; "
+                "to disable fencing, set fencing-enabled: false",
                 Exit.ERROR,
             )
         return self._orders.set_target_role(order, by)

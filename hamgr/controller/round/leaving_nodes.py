@@ -26,7 +26,7 @@ class LeavingNodes:
         """Emit an event for each node that has begun to leave."""
         before, self._announced = self._announced, self._cluster.leaving
         for node in (each for each in self._announced if each not in before):
-            self._recorder.emit("node_leaving", f"{self.describe(node)}: it is emptied, then forgotten", node=node)
+            self._recorder.emit("node_leaving", f"{self.describe(node)}: it is drained, then removed", node=node)
 
     def describe(self, node: str) -> str:
         """Say why a node leaves."""
@@ -41,7 +41,7 @@ class LeavingNodes:
         for node in self._cluster.leaving:
             if not self.why_kept(node):
                 self._cluster_state.forget_node(node)
-                self._recorder.emit("node_forgotten", f"node {node} is empty and forgotten", node=node)
+                self._recorder.emit("node_forgotten", f"node {node} is drained and removed", node=node)
 
     def why_kept(self, node: str) -> str:
         """Why a leaving node cannot be forgotten yet; empty: it can."""

@@ -33,7 +33,7 @@ from hamgr.planner.result import Plan
 from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction, SummaryLine, Transition
 
-_ONCE_MORE = "what was refused may be possible now"
+_ONCE_MORE = "a refused action may be possible now"
 _SNAPSHOTS_KEPT = 10
 _AFTER_PROBES_S = 1.0  # as a rule the transition has ended by itself before
 
@@ -142,7 +142,7 @@ class Scheduling:
                 plan = self._planner.poll(snapshot)
         except Exception:  # the next leader would fare no better: go on watching, ask again when something is new
             log.exception("scheduler_failed")
-            text = "the scheduler has failed: nothing new is begun; the log says why"
+            text = "the scheduler has failed: no new actions start; see the leader's log"
             self._recorder.emit("scheduler_failed", text, level="error")
             self._settle(None)
             return False
@@ -175,8 +175,8 @@ class Scheduling:
     def _announce(self, plan: Plan) -> None:
         for resource, node in plan.assumed_running:
             text = (
-                f"{resource} may still run on {node}, where its stop has failed, and its definition has changed since: "
-                "it is stopped as it was started"
+                f"{resource} may still run on {node}, where its stop has failed, and its definition has changed "
+                "since: it is stopped with its previous definition"
             )
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
         for wait in (each for each in plan.violations if each not in self._transitions.violations):
@@ -190,7 +190,7 @@ class Scheduling:
         """A run of one action out of a transition; the scheduler is asked again after it."""
         run = self.run_of(alone(transition, action), why)
         self._recorder.emit("transition", f"transition {run.number}: {why}", number=run.number)
-        self._transitions.ask_again(f"an action was carried out by hand: {action.key}")
+        self._transitions.ask_again(f"an action was run manually: {action.key}")
         return run
 
     def run_of(self, transition: Transition, why: str) -> TransitionRun:

@@ -53,12 +53,12 @@ class Notes:
         """What is worth an Event of Kubernetes."""
         if over := self._failovers.take(event):
             why = f"{over.resource} has failed over from {over.source or 'a lost node'} to {event.node}"
-            message = f"{why}; `hamgr incident` has the story"
+            message = f"{why}; `hamgr incident` shows the timeline"
             lost = (over.source,) if over.source else ()
             yield Note("FailedOver", message, "Normal", lost, over.parts, event.node)
         if event.code == "node" and event.level == "warning":
             left = ", ".join(event.data.get("resources", ()))
-            what = f"{left} can start elsewhere once it is proved gone" if left else "nothing of hamgr's ran there"
+            what = f"{left} can start elsewhere once it is proved gone" if left else "no managed resources ran there"
             yield Note("NodeLost", f"{event.text}: {what}", nodes=(event.node,))
         if event.code == "operation" and event.level != "info":
             reason = _REASONS.get(str(event.data.get("task")), "ActionFailed")

@@ -113,8 +113,8 @@ class Images:
         found = []
         for pod in (pod for uid, pod in ending.items() if now - self._ending_since[uid] >= _ENDS_S):
             text = (
-                f"pod {name_of(pod)} does not end: the kubelet of {node_of(pod)} seems to hang in its pull, so a "
-                "failover would wait for any other image. See to the registry, or restart the container runtime there"
+                f"pod {name_of(pod)} does not terminate: the kubelet of {node_of(pod)} seems to hang in its pull, so "
+                "a failover would wait for any other image. Check the registry, or restart the container runtime there"
             )
             found.append(Finding("pull-hangs", text, node=node_of(pod)))
         with self._lock:
@@ -144,7 +144,7 @@ class Images:
         if why := why_not_pulled(pod):
             self._tell(pull, standby, why)
         elif self._clock() - self._began_at.setdefault(pull, self._clock()) >= _SLOW_S and pull not in self._troubles:
-            self._tell(pull, standby, f"pod {name_of(pod)} has not got it within {_SLOW_S:g} s")
+            self._tell(pull, standby, f"pod {name_of(pod)} has not pulled it within {_SLOW_S:g} s")
         if has_ended(pod):
             self._later(pull, _AGAIN_S)
             delete_gracefully(kube, pod)

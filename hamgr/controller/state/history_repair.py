@@ -117,12 +117,12 @@ class HistoryRepair:
         self._cluster_state.set_state(state)
         self._interrupted |= {(node, h.id) for h in before.resources if h.id in probed and history.is_being_started(h)}
         for resource in probed:
-            text = f"how the last operation on {resource} ended is not known: {node} is probed"
+            text = f"the result of the last operation on {resource} is unknown: {node} is probed"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
         for resource in assumed:
             # Nobody is to rely on it before its monitor has looked.
             self._cluster_state.update(node, partial(without_attributes, instance=resource))
-            text = f"how the last operation on {resource} ended is not known: it counts as running on {node}"
+            text = f"the result of the last operation on {resource} is unknown: it counts as running on {node}"
             self._recorder.emit("operation_unknown", text, node=node, resource=resource)
 
 

@@ -61,11 +61,11 @@ _HELD = {
     "maintenance-mode": "`hamgr maintenance off`",
     "node-maintenance": "`hamgr maintenance off {node}`",
     "unmanaged": "`hamgr manage {resource}`, or is-managed in the cluster file",
-    "no-fence-device": "give the cluster file a section `fencing`",
+    "no-fence-device": "add a `fencing` section to the cluster file",
     "no-quorum": "bring etcd's members back",
     "ticket": "`hamgr ticket grant {ticket}`",
     "locked": "bring that node back, or `hamgr cleanup {resource}`",
-    "pending": "`hamgr events -f` shows when it comes",
+    "pending": "`hamgr events -f` shows the progress",
 }
 
 
@@ -90,7 +90,7 @@ def why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> s
         advice = f"fix the cause, then `hamgr cleanup {leaf.id}`"
         return f"{_clause(sentences.circumstance(failure))} ({advice})"
     if account.next_node:
-        return f"it is to be started on {account.next_node}, and that waits: `hamgr events -f` shows for what"
+        return f"its start on {account.next_node} is waiting: `hamgr events -f` shows why"
     return nowhere(leaf.id, account, doc.failed, doc.bans)
 
 
@@ -167,7 +167,7 @@ def nowhere(
         said.setdefault(f"{why}{because}", []).append(candidate.node)
         advice.update(dict.fromkeys(_advice(resource, candidate, found)))
     if not said:
-        return "there is no other node" if without else "the cluster file has no node for it"
+        return "there is no other node" if without else "the cluster file allows it on no node"
     told = "; ".join(f"{', '.join(sorted(nodes))}: {why}" for why, nodes in said.items())
     return told + (f" ({', '.join(advice)})" if advice else "")
 
@@ -199,7 +199,7 @@ _UNFIT_ADVICE = {
 
 MEND = "fix the cause, then `hamgr cleanup {resource}`"
 
-TRIED_AGAIN = f"{MEND}; by itself it is tried again after its failure-timeout"
+TRIED_AGAIN = f"{MEND}; otherwise it is retried after its failure-timeout"
 
 _STEP_ADVICE = {
     **dict.fromkeys(("failed-stop", "masked-probe-failure"), MEND),

@@ -137,7 +137,9 @@ class Draft:
                 continue
             there = {node_of(pod) for pod in self._pods(rsc) if judge_pod(pod).state not in _SERVES_NOT}
             for node in (each for each in unwatched if each not in there):
-                text = f"{rsc.id} is on record on {node}, but its pod keeps crashing, has ended or was deleted"
+                text = (
+                    f"{rsc.id} is recorded as running on {node}, but its pod keeps crashing, has ended or was deleted"
+                )
                 left = "hamgr does not recover it until the maintenance is over"
                 yield Finding("resource-gone", f"{text}: {left}", CRITICAL, rsc.id, node)
 

@@ -48,7 +48,7 @@ def assess(doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     if not doc.stonith_enabled:
         yield Finding(
             "fencing-disabled",
-            "fencing is disabled (fencing-enabled: false): data on shared volumes are not safe; enable it in the "
+            "fencing is disabled (fencing-enabled: false): data on shared volumes is not safe; enable it in the "
             "cluster file",
         )
     if doc.maintenance:
@@ -73,7 +73,7 @@ def _of_node(node: NodeStatus, doc: StatusDoc) -> Iterator[Finding | Lasting]:
         text = about_unclean_node(node, doc.resources, doc.fencing)
         yield Finding("node-unclean", text, CRITICAL, node=name)
     elif node.pending:
-        text = f"node {name} has not been probed yet since its hamgrd has come: `hamgr events --node {name}` says why"
+        text = f"node {name} has not been probed yet since its hamgrd joined: `hamgr events --node {name}` says why"
         yield Lasting(Finding("node-pending", text, node=name))
     elif not node.online:
         yield Finding("node-offline", _offline(node), node=name)
@@ -96,7 +96,7 @@ def _unwatched_services(doc: StatusDoc, node: str) -> str:
 def _offline(node: NodeStatus) -> str:
     if node.fenced_at or node.fenced_by or node.away:
         return f"node {node.name} is offline, fenced{': ' if node.away else ''}{node.away}"
-    return f"node {node.name} is offline: does it run, and its kubelet and hamgrd?"
+    return f"node {node.name} is offline: check the machine, its kubelet and its hamgrd"
 
 
 def _of_fences(doc: StatusDoc) -> Iterator[Finding | Lasting]:
@@ -110,7 +110,7 @@ def _of_fences(doc: StatusDoc) -> Iterator[Finding | Lasting]:
             yield Finding(
                 "fence-failed",
                 f"the last fence of {target} has failed, though nothing waits for it now: `hamgr fence history "
-                f"{target}` says what would fail the next time, too; `hamgr cleanup` forgets it",
+                f"{target}` shows the cause, which may recur; `hamgr cleanup` clears this warning",
                 node=_node_of(target),
             )
 
@@ -119,8 +119,8 @@ def _being_fenced(target: str, doc: StatusDoc) -> Finding | Lasting:
     """Of a pod, or a node that is not lost, or is back. What is on record as running there does not serve."""
     node = _node_of(target)
     there = only_on(node, doc.resources)
-    what = f"{there} can be started again" if there else "what ran there is started again"
-    text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` says how far it is"
+    what = f"{there} can be started again" if there else "its resources are restarted"
+    text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` shows the progress"
     found = Finding("fencing", text, node=node)
     if not node:
         return Lasting(replace(found, severity=CRITICAL), _POD_FENCE_S, until_then=found)
@@ -161,7 +161,7 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
             is_monitored = not (leaf.maintenance or node in unwatched)
             if (why := _said_of(leaf, AILING, said)) and is_monitored and (leaf.id, node) not in degraded:
-                then = "it is given time to come back in place" if leaf.managed else "it is not managed"
+                then = "it has time to recover in place" if leaf.managed else "it is not managed"
                 text = f"{leaf.id} on {node} does not serve: {why}; {then}"
                 found = Finding("resource-ailing", text, resource=leaf.id, node=node)
                 is_copy = leaf.role == "Unpromoted"
@@ -196,7 +196,7 @@ def _of_failures(doc: StatusDoc) -> Iterator[Finding]:
         if (failed.resource, failed.node) not in barred:
             yield Finding(
                 "failed-action",
-                f"{_failure(failed)}: `hamgr cleanup {failed.resource}` forgets it",
+                f"{_failure(failed)}: `hamgr cleanup {failed.resource}` clears it",
                 resource=failed.resource,
                 node=failed.node,
             )

@@ -54,14 +54,14 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
                     yield Lasting(Finding("writes-wait", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 if why := node.attributes.get(f"{UNTENDED}{leaf.id}", ""):
                     text = (
-                        f"hamgr cannot manage {leaf.id} on {node.name}: {why}. Until it can, count on no failover, "
+                        f"hamgr cannot manage {leaf.id} on {node.name}: {why}. Until it can, failover may not work, "
                         "and writes wait when the replicas are lost"
                     )
                     yield Lasting(Finding("untended", text, CRITICAL, resource=leaf.id, node=node.name), WRITES_S)
                 if _is_alone(top, leaf, node):
                     text = (
-                        f"no replica could take over from {leaf.id} on {node.name}: a failover has to bring its disk "
-                        f"up elsewhere. `hamgr status` and `hamgr why {top.id}` show the other instances"
+                        f"no replica could take over from {leaf.id} on {node.name}: a failover has to move its disk "
+                        f"to another node. `hamgr status` and `hamgr why {top.id}` show the other instances"
                     )
                     yield Lasting(Finding(_MASTER_ALONE, text, resource=leaf.id, node=node.name), REPLICA_S)
                 continue
@@ -104,8 +104,8 @@ def _on_one_node(top: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
     places = [node for leaf in primitives(top) if leaf.purpose == REPLICA for node in leaf.nodes]
     if len(places) > 1 and len(set(places)) == 1 and len(doc.nodes) > 1:
         text = (
-            f"all instances of {top.id} that run are on {places[0]}: if that is lost, a failover has to bring a disk "
-            f"up elsewhere. `hamgr why {top.id}` shows what keeps them from the other nodes"
+            f"all running instances of {top.id} are on {places[0]}: if that node is lost, a failover has to move a "
+            f"disk. `hamgr why {top.id}` shows what keeps them from the other nodes"
         )
         yield Finding("set-on-one-node", text, resource=top.id, node=places[0])
 
@@ -120,4 +120,4 @@ def _waits_unwatched(top: ResourceStatus, master: ResourceStatus, node: NodeStat
     if serves or not others or node.attributes.get(f"{ALONE}{master.id}"):
         return ""
     command = "hamgr maintenance off" if doc.maintenance else f"hamgr maintenance off {node.name}"
-    return f"no replica runs, and in maintenance the master does not go on alone (`{command}`)"
+    return f"no replica runs, and in maintenance the master does not commit without one (`{command}`)"

@@ -59,7 +59,7 @@ _BLINK_S = 1.0  # for which a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
 _DOUBTS = ("etcd-stale", "api-stale", "disk-doomed")  # what holds back an order, too
-_NOT_HEARD_OF = "it has been silent since: repair and boot it"
+_NOT_HEARD_OF = "it has not responded since: repair and boot it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,7 +289,9 @@ class Reporter:
     def _held_up(self) -> list[Lasting]:
         found = []
         for op, why in sorted(self._executor.held_up(), key=lambda held: held[0].identity):
-            text = f"{op.task} of {op.name} on {op.node} is held up: {why}. It is tried again, and counts as no failure"
+            text = (
+                f"{op.task} of {op.name} on {op.node} is delayed: {why}. It is retried, and does not count as a failure"
+            )
             found.append(Lasting(Finding("held-up", text, resource=op.name, node=op.node), _BLINK_S))
         for op, why in sorted(self._executor.slow_starts(), key=lambda slow: slow[0].identity):
             text = f"start of {op.name} on {op.node} is taking longer than {op.timeout_ms / 1000:g} s: {why}"
@@ -343,8 +345,9 @@ class Reporter:
             text = f"the applied cluster file cannot be used: {self.trouble}"
             if idle:
                 text += (
-                    f". Nothing is started, watched or fenced: {self._leadership.node} leads with hamgr {__version__}, "
-                    "and no hamgrd that can read it. Upgrade hamgrd, or `hamgr apply` a file for this version"
+                    f". Nothing is started, monitored or fenced: {self._leadership.node} leads with hamgr "
+                    f"{__version__}, and no hamgrd can read the file. Upgrade hamgrd, or `hamgr apply` a file for "
+                    "this version"
                 )
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)
         elif idle:
@@ -375,15 +378,15 @@ class Reporter:
         for node in self._cluster.nodes:
             is_member = self._cluster_state.membership(node) is MembershipState.MEMBER
             if is_member and node not in self._observations.members:
-                text = f"the hamgrd of {node} is gone, and whether the node lives is not settled yet"
+                text = f"the hamgrd of {node} is gone, and the node's state is not known yet"
                 yield Finding("member-gone", f"{text} (`hamgr events --node {node}`)", node=node)
 
     def _kubelets(self) -> Iterator[Finding]:
         """Kubelets that do not work, of nodes that are there."""
         if self._observations.no_kubelet_is_heard():
             text = (
-                "no member's kubelet gets through to the API server: nothing can be started or stopped, and Kubernetes "
-                "takes all pods out of Services with a selector: look at the kubelets' load balancer and certificates"
+                "no member's kubelet can reach the API server: nothing can be started or stopped, and Kubernetes "
+                "removes all pods from Services with a selector: check the kubelets' load balancer and certificates"
             )
             yield Finding("kubelet-silent", text, CRITICAL)
         for node in self._cluster.nodes:
@@ -399,7 +402,7 @@ class Reporter:
         for node in self._cluster.nodes:
             if why := self._observations.host(node).unseen:
                 text = (
-                    f"the hamgrd on {node} cannot look at the kubelet's disks ({why}): it does not see one that is "
+                    f"the hamgrd on {node} cannot inspect the kubelet's disks ({why}): it does not see one that is "
                     "full or read-only, and parking is slower after a reboot. Give it the group root (the chart's "
                     "`lookAtDisks`), and the kubelet's directory as `kubernetes.kubelet-dir`"
                 )
@@ -416,8 +419,9 @@ class Reporter:
             left = self._fences.leftover(node)
             if left and self._cluster_state.membership(node) is MembershipState.FENCED:
                 text = (
-                    f"the fence of {node} has not released everything: {left}. hamgr keeps trying; what needs that "
-                    "disk can start elsewhere once it is done (`hamgr cleanup`, if its start has failed meanwhile)"
+                    f"the fence of {node} has not released everything: {left}. hamgr keeps trying; resources that "
+                    "need that disk can start elsewhere once it is done (`hamgr cleanup`, if its start has failed "
+                    "meanwhile)"
                 )
                 yield Finding("fence-leftover", text, node=node)
 
@@ -433,7 +437,9 @@ class Reporter:
             else:
                 nodes.setdefault(rule.why, []).append(rule.resource)
         for why, resources in nodes.items():
-            yield Finding("kept-off", f"{why}: {some_of(resources)} will not be started there while another node can")
+            yield Finding(
+                "kept-off", f"{why}: {some_of(resources)} will not be started there while another node is available"
+            )
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
         for resource, why in self._start_checks.obstacles.items():
@@ -451,7 +457,7 @@ class Reporter:
 
     def _nodes_that_leave(self) -> Iterator[Finding]:
         for node in self._cluster.leaving:
-            why = self._leaving_nodes.why_kept(node) or "it is about to be forgotten"
+            why = self._leaving_nodes.why_kept(node) or "it is about to be removed"
             text = f"{self._leaving_nodes.describe(node)} and is kept in standby: {why}"
             yield Finding("node-leaving", text, node=node)
 
@@ -482,8 +488,8 @@ class Reporter:
             levels = self._fences.config.levels_for(node)
             if any(LEVELS[level.level].needs_promise for level in levels) and self._observations.promise(node) is None:
                 text = (
-                    f"level watchdog is configured for {node}, whose hamgrd does not promise to fence the node: "
-                    "set self-fencing there (docs/self-fencing.md)"
+                    f"level watchdog is configured for {node}, whose hamgrd does not have self-fencing enabled: set "
+                    "self-fencing there (docs/self-fencing.md)"
                 )
                 yield Finding("no-self-fence", text, node=node)
 

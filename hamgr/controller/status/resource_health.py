@@ -57,7 +57,7 @@ def of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> I
 
 def _being_probed(top: ResourceStatus) -> Lasting:
     text = f"{top.id} is being probed: whether it still runs is not known yet"
-    found = Finding("resource-down", f"{text} (`hamgr events` shows how far it is)", CRITICAL, resource=top.id)
+    found = Finding("resource-down", f"{text} (`hamgr events` shows the progress)", CRITICAL, resource=top.id)
     return Lasting(found, until_then=Finding("resource-recovering", text, resource=top.id))
 
 
@@ -90,11 +90,11 @@ def _down(top: ResourceStatus, down: list[ResourceStatus], doc: StatusDoc, insig
         return Finding("resource-down", f"{what} is down and should run: {why}", CRITICAL, resource=top.id)
     doing = "it is being started" if moving else why
     if held := next((insight.held_up[leaf.id] for leaf in down if leaf.id in insight.held_up), ""):
-        doing = f"{held} is held up"
+        doing = f"{held} is delayed"
     return Lasting(
         Finding(
             "resource-down",
-            f"{what} is down for longer than {RECOVERY_S:.0f} s: {doing} (`hamgr events` shows how far it is)",
+            f"{what} is down for longer than {RECOVERY_S:.0f} s: {doing} (`hamgr events` shows the progress)",
             CRITICAL,
             resource=top.id,
         ),
@@ -158,14 +158,16 @@ def _unpromoted(top: ResourceStatus, doc: StatusDoc, insight: Insight) -> Findin
     account = next((insight.accounts[leaf.id] for leaf in primitives(top) if leaf.id in insight.accounts), None)
     limited = circumstance(account, "target-role")
     if limited is not None or top.disabled:
-        text = f"nothing of {top.id} is promoted: its target-role says so (`hamgr enable {top.id}`)"
+        text = f"no instance of {top.id} is promoted: its target-role prevents it (`hamgr enable {top.id}`)"
         return Finding("resource-disabled", text, resource=top.id)
     for leaf in primitives(top):  # the scheduler knows nothing of that, and each new attempt is no progress
         if why := insight.refused.get(base_of(leaf.id)):
-            return Finding("resource-unpromoted", f"nothing of {top.id} is promoted: {why}", CRITICAL, resource=top.id)
+            return Finding(
+                "resource-unpromoted", f"no instance of {top.id} is promoted: {why}", CRITICAL, resource=top.id
+            )
     if any(leaf.id in insight.unprobed for leaf in primitives(top)):
         return _being_probed(top)
-    text = f"nothing of {top.id} is promoted: {why_unpromoted(top, doc, insight.accounts)}"
+    text = f"no instance of {top.id} is promoted: {why_unpromoted(top, doc, insight.accounts)}"
     found = Finding("resource-unpromoted", text, CRITICAL, resource=top.id)
     if insight.deciding or any(leaf.id in insight.under_way for leaf in primitives(top)):
         return Lasting(found, until_then=replace(found, severity="warning", text=f"{top.id} is being promoted"))
@@ -190,7 +192,7 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
         root = next((leaf for leaf in here if not depends(leaf, here, accounts)), here[0])
         account = accounts[root.id]
         if account.next_node:
-            then = f"no instance would be promoted; `hamgr why {top.id}` names what keeps the role from the others"
+            then = f"no instance would be promoted; `hamgr why {top.id}` shows what prevents it"
         else:
             then = f"it would run nowhere; {nowhere(root.id, account, (), bans, without=node)}"
         text = f"{_named(top, here)} could not fail over: without {node} {then}"
@@ -213,7 +215,7 @@ def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
     elif leaf.pending == "Stopping":  # it serves no more, and is on record there until its agent has said so
         yield Finding("resource-stopping", f"{leaf.id} is being stopped on {where}", resource=leaf.id, node=where)
     if len(leaf.nodes) > 1 and leaf.pending != "Migrating" and leaf.id not in insight.under_way:
-        text = f"{leaf.id} is active on more than one node ({where}): `hamgr events` says what is done about it"
+        text = f"{leaf.id} is active on more than one node ({where}): `hamgr events` shows the recovery"
         yield Finding("resource-multiply-active", text, CRITICAL, leaf.id)
     if leaf.id in insight.unwarmed and _can_fail_over(leaf, doc, insight):
         node = insight.unwarmed[leaf.id]
@@ -242,7 +244,7 @@ def _why_left_failed(leaf: ResourceStatus, doc: StatusDoc) -> str:
     if nodes:
         return f"{nodes[0]} is in maintenance; `hamgr maintenance off {nodes[0]}` lets hamgr recover it"
     if leaf.maintenance:
-        return "it is in maintenance; hamgr recovers it once the cluster file says so no more"
+        return "it is in maintenance; hamgr recovers it once that setting is removed from the cluster file"
     return f"it is not managed; `hamgr manage {base_of(leaf.id)}` lets hamgr recover it"
 
 
@@ -253,7 +255,7 @@ def _left_alone(resource: ResourceStatus, doc: StatusDoc) -> Iterator[Finding]:
         told = {node.name for node in doc.nodes if node.maintenance}
         if any(leaf.nodes and not leaf.blocked and told.isdisjoint(leaf.nodes) for leaf in primitives(resource)):
             name = base_of(resource.id)
-            text = f"{resource.id} is not managed: nobody recovers it when it fails; `hamgr manage {name}`"
+            text = f"{resource.id} is not managed: hamgr does not recover it when it fails; `hamgr manage {name}`"
             yield Finding("resource-unmanaged", f"{text} (or is-managed in the cluster file)", resource=resource.id)
         return
     for child in resource.children:

@@ -88,8 +88,8 @@ class TransitionRun:
         left = (self.actions[i] for i in sorted(self.graph.waiting))
         names = list(dict.fromkeys(each.resource for each in left if each.kind == "rsc" and each.task != "notify"))
         return (
-            f"transition {self.number} cannot go on: what is to be done to {some_of(names) or 'the nodes'} "
-            "waits in a circle, or for what cannot happen: look at order constraints, and what is not managed"
+            f"transition {self.number} cannot continue: the actions on {some_of(names) or 'the nodes'} wait for each "
+            "other, or for an action that cannot run: check order constraints and unmanaged resources"
         )
 
     def admitted(self, ready: Sequence[GraphAction], others: Iterable[GraphAction]) -> list[GraphAction]:

@@ -158,10 +158,10 @@ class GuardLine:
         threading.Thread(target=guard.wait, name="guard's end", daemon=True).start()
         if not select.select([guard.stdout], [], [], START_S)[0]:  # it hangs at the watchdog device or a disk, say
             guard.kill()
-            raise SettingsError(f"self-fencing cannot begin: its guard has not started within {START_S:g} s")
+            raise SettingsError(f"self-fencing cannot start: its guard process has not started within {START_S:g} s")
         told = guard.stdout.readline().strip()
         if told != "READY":
-            raise SettingsError(f"self-fencing cannot begin: {told or 'its guard ended at once'}")
+            raise SettingsError(f"self-fencing cannot start: {told or 'its guard ended at once'}")
         log.info("guard_started", guard=guard.pid)
 
 
@@ -268,7 +268,7 @@ class SelfFence:
         try:
             self._withdraw()
         except StoreError as error:
-            log.error("guard_left_behind", why=f"the promise cannot be taken back: {error}")
+            log.error("guard_left_behind", why=f"the self-fencing registration cannot be withdrawn: {error}")
             self._line.close()
             return
         with contextlib.suppress(GuardLost):

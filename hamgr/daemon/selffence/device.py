@@ -37,7 +37,7 @@ class WatchdogDevice:
             raise DeviceUnusable(f"the time-out of the watchdog {path} cannot be set: {error.strerror}") from None
         if granted > timeout_s:
             self.close()
-            raise DeviceUnusable(f"the watchdog {path} can wait no shorter than {granted} s, not {timeout_s} s")
+            raise DeviceUnusable(f"the watchdog {path} has a minimum timeout of {granted} s, not {timeout_s} s")
 
     def feed(self) -> None:
         """One time-out more."""

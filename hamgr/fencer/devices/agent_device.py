@@ -120,7 +120,7 @@ class AgentDevice:
                 return self.metadata()
             except DeviceError as error:
                 if not self.config.plug_param and len(self.config.nodes) != 1:
-                    text = f"which machine it switches off for {node} is not known: its metadata cannot be read"
+                    text = f"the machine it would power off for {node} is unknown: its metadata cannot be read"
                     raise DeviceError(f"{text} ({error})") from None
         return self._metadata
 
@@ -132,14 +132,14 @@ class AgentDevice:
             raise DeviceError(str(error)) from None
         for name, value in given.items():
             if not PARAMETER_NAME.match(name):
-                raise DeviceError(f"{name!r} is no name of a parameter: letters, digits, - and _")
+                raise DeviceError(f"{name!r} is not a valid parameter name: use letters, digits, - and _")
             if "\n" in value or "\0" in value:
                 raise DeviceError(f"parameter {name} holds a line break, which fence agents cannot take")
         text = "".join(f"{name}={value}\n" for name, value in {**given, "action": action}.items())
         try:
             code, out, err = call_program(program, text, self.config.timeout_s, allowed)
         except subprocess.TimeoutExpired:
-            raise DeviceError(f"{action} was not over after {self.config.timeout_s:g} s") from None
+            raise DeviceError(f"{action} timed out after {self.config.timeout_s:g} s") from None
         except OSError as error:
             raise DeviceError(f"{self.config.agent} cannot be run: {error.strerror}") from None
         return code, out if code == 0 else _complaint(err or out, action, code, self._secrets(given))

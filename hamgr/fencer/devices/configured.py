@@ -95,6 +95,6 @@ def _secret(kube: Kube, namespace: str, name: str) -> dict[str, str]:
     except ValueError:
         raise DeviceError(f"Secret {namespace}/{name}: a value is not UTF-8 text") from None
     if refused := [f"{key} {why}" for key, value in sorted(found.items()) if (why := why_roots(key, value))]:
-        where = "keep it in a file of root's (params-from: file:/PATH)"
+        where = "keep it in a file owned by root (params-from: file:/PATH)"
         raise DeviceError(f"Secret {namespace}/{name}: {'; '.join(refused)}: {where}")
     return found

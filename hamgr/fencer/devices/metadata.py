@@ -48,7 +48,7 @@ def parse_metadata(xml: str) -> Metadata:
     try:
         root = ElementTree.fromstring(xml)
     except ElementTree.ParseError as error:
-        raise ValueError(f"the agent's metadata is no XML: {error}") from None
+        raise ValueError(f"the agent's metadata is not valid XML: {error}") from None
     if root.tag != "resource-agent":
         raise ValueError(f"the agent's metadata begins with <{root.tag}>, not <resource-agent>")
     parameters = (_parameter(node) for node in root.iter("parameter"))
@@ -105,7 +105,7 @@ def wrong_target(config: DeviceConfig, told: bool) -> str:
     now = f"it is for {', '.join(config.nodes)}" if config.nodes else "it names none"
     return (
         f"agent {config.agent} switches off the same machine whichever node is meant, so the device must name its one "
-        f"node (nodes: [NODE]), and {now}; if the agent is told the node by its plug, say so (pcmk_host_argument: plug)"
+        f"node (nodes: [NODE]), and {now}; if the agent selects the node by plug, set pcmk_host_argument: plug"
     )
 
 

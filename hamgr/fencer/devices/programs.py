@@ -38,8 +38,8 @@ class Programs:
             candidates = [path]
         else:
             raise NotAllowed(
-                f"agent {agent} is not run on this node: hamgrd.yaml lists neither it (fence-agents: programs) nor, "
-                "with a name that begins with fence_, its directory (fence-agents: directories)"
+                f"agent {agent} is not allowed on this node: in hamgrd.yaml, list it (fence-agents: programs) or, if "
+                "its name begins with fence_, its directory (fence-agents: directories)"
             )
         for candidate in candidates:
             if candidate.is_file() and os.access(candidate, os.X_OK):

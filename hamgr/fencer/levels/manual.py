@@ -30,7 +30,7 @@ class ConfirmedOff:
 LEVEL = LevelSpec(
     "manual",
     ISOLATE_FIRST,
-    happens="an operator says that the node is off",
+    happens="an operator confirms that the node is off",
     proves="the operator's confirmation that the node is off",
     leaves_open="a false confirmation; it is refused only while the node's hamgrd or kubelet renews its lease",
     isolation=IsolationSpec(

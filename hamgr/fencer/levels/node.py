@@ -82,7 +82,7 @@ class SwitchedOff:
             return reason("device-failed", device=name, node=node, error=str(error))
         if state != "off":
             return reason("device-unproved", device=name, node=node, state=state)
-        self._off[name] = "switched off, and it reads back off"
+        self._off[name] = "switched off, and the device confirms it"
         return None
 
     def _is_off(self, name: str, node: str) -> bool:
@@ -93,7 +93,7 @@ class SwitchedOff:
         except DeviceError:
             return False
         if confirmed:
-            self._off[name] = "it says off"
+            self._off[name] = "it reports off"
         return confirmed
 
 
@@ -121,13 +121,14 @@ LEVEL = LevelSpec(
     "node",
     (*ISOLATE_FIRST[:-1], Phase.RECOVER, Phase.DONE),
     happens="a fence device switches the node off; its state is read back",
-    proves="the device's answer, read back, that the node is off",
-    leaves_open="a device that lies; one that shares its power or network with the node and fails together with it",
+    proves="the device's report that the node is off",
+    leaves_open="a device that reports a wrong state, or that shares its power or network with the node and fails "
+    "with it",
     unfit=_unfit,
     isolation=IsolationSpec(
         lambda deps, permit: SwitchedOff(deps.devices, permit),
         _planned,
-        under_way="switching the node off, and asking the device whether it is",
+        under_way="switching the node off and checking its power state",
         switches_off=True,
     ),
     reasons={
@@ -136,7 +137,7 @@ LEVEL = LevelSpec(
         "device-not-for-node": "fence device {device} is configured for {nodes}, not for {node}",
         "device-failed": "fence device {device} failed for node {node}: {error}",
         "device-unproved": "fence device {device} does not confirm that node {node} is off (it says {state})",
-        "waiting-device": "fence device {device} is at work",
+        "waiting-device": "waiting for fence device {device}",
     },
     hopeless=frozenset({"no-device", "unknown-device"}),
 )

@@ -31,16 +31,18 @@ LEVEL = LevelSpec(
     (Phase.INTENT, Phase.CUT, Phase.DELETE, Phase.DETACH, Phase.PROVED, Phase.RELEASE, Phase.DONE),
     happens="the pod is deleted by force, then its VolumeAttachments, which the attacher's finalizer guards",
     proves="the CSI driver's confirmation that the volumes are detached",
-    leaves_open="the old processes may run on, without their disk: whatever else they reach (an API, a message queue) "
-    "they still reach",
+    leaves_open="the old processes may keep running without their disk, and can still reach other systems (an API, a "
+    "message queue)",
     unfit=unfit,
     reasons={
         "write-back-cache": "volume {pv} has a write-back cache on its node, so a detach would lose acknowledged "
         "writes: move the data to a class with data-cache-mode: writethrough",
         "driver-not-listed": "CSI driver {driver} of volume {pv} is not known to detach at the storage: if it does, "
         "add it to fencing.drivers; if not, use level node, watchdog or manual",
-        "driver-does-not-attach": "CSI driver {driver} of volume {pv} has attachRequired: false, so there is no detach "
-        "that could prove anything: use level node, watchdog or manual",
+        "driver-does-not-attach": (
+            "CSI driver {driver} of volume {pv} has attachRequired: false, so the volume cannot be fenced by a "
+            "detach: use level node, watchdog or manual"
+        ),
     },
     hopeless=frozenset(
         {

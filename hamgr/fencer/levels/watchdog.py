@@ -62,7 +62,7 @@ class SelfFenced:
             return Isolation(waiting=reason("waiting-self-fence", seconds=remaining, node=node))
         if not self._promise_stands(record.target):
             return Isolation(failure=reason("promise-gone", node=node))
-        told = f"its member lease is gone for {lost_for:.1f} s; it fences itself {bound:g} s after its last renewal"
+        told = f"its member lease expired {lost_for:.1f} s ago; it fences itself {bound:g} s after its last renewal"
         return Isolation(proof=Proof("self-fenced", node, told))
 
     def act(self, record: FenceRecord) -> Isolation:
@@ -84,21 +84,22 @@ def _unfit(fence: PlannedFence) -> Reason | None:
 
 def _planned(fence: PlannedFence) -> str:
     wait_s = watchdog_wait_s(fence.target, fence.config.watchdog_margin_s)
-    return f"wait until the member lease of node {fence.target.node} is gone for {wait_s:g} s"
+    return f"wait until the member lease of node {fence.target.node} has been expired for {wait_s:g} s"
 
 
 LEVEL = LevelSpec(
     "watchdog",
     ISOLATE_FIRST,
-    happens="nothing: one waits until the node must have fenced itself",
-    proves="the node's member lease is gone for longer than it needs to fence itself",
-    leaves_open="as good as the node's watchdog: only for nodes whose `hamgrd` said that it self-fences",
+    happens="hamgr waits until the node must have fenced itself",
+    proves="the node's member lease has been expired for longer than it needs to fence itself",
+    leaves_open="a failing watchdog; applies only to nodes whose `hamgrd` has self-fencing enabled",
     unfit=_unfit,
     isolation=IsolationSpec(_begin, _planned, under_way="waiting until the node must have fenced itself"),
     reasons={
-        "no-self-fence": "node {node} has not promised to fence itself: set self-fencing in its hamgrd's settings",
-        "promise-gone": "node {node} was back while it was being fenced, and does not promise any more what it did "
-        "before: to fence itself in time",
+        "no-self-fence": "node {node} does not have self-fencing enabled: set self-fencing in its hamgrd's settings",
+        "promise-gone": (
+            "node {node} rejoined while it was being fenced, and no longer guarantees to fence itself in time"
+        ),
         "node-alive": "node {node} still holds its member lease",
         "node-renews": "node {node} keeps renewing its member lease, so it has no reason to fence itself",
         "waiting-self-fence": "{seconds:.1f} s until node {node} must have fenced itself",

@@ -19,7 +19,7 @@ from hamgr.planner.draft import Draft
 from hamgr.planner.result import Plan, Wait
 from hamgr.scheduler.transition import GraphAction, Transition
 
-PROBED = "what runs where is known"
+PROBED = "the probes have finished"
 _PROMOTION_FIRST = "promotion-first"
 
 
@@ -61,7 +61,7 @@ def wait_for_probes(draft: Draft) -> None:
 
 
 def wait_for_promotions(draft: Draft) -> None:
-    plan, reason = draft.plan, "the promotion comes before what else is to be done"
+    plan, reason = draft.plan, "the promotion runs before other actions"
     if plan.replan != PROBED and narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
         plan.replan = reason
 

@@ -137,7 +137,7 @@ def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
     """A rule for each resource that has pods, and each of these nodes, whose kubelets do not work."""
     with_pods = tolerations_of(cib) if nodes else {}
     return tuple(
-        NodeRule(NO_KUBELET, top.id, node, f"node {node} has no kubelet that works")
+        NodeRule(NO_KUBELET, top.id, node, f"node {node} has no working kubelet")
         for node in sorted(nodes)
         for top in cib.resources
         if any(leaf.id in with_pods for leaf in _leaves(top))

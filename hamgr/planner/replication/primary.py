@@ -53,7 +53,7 @@ def _list_ways_to_keep(draft: Draft, primary: Peer, others: Sequence[Peer]) -> I
     elif not has_task(transition, "promote", others):
         code, reason = "no-successor", "stays promoted until another instance can take over"
     elif has_task(transition, "promote", behind):
-        code, reason = "replica-behind", f"stays promoted until {', '.join(p.instance for p in behind)} is in step"
+        code, reason = "replica-behind", f"stays promoted until {', '.join(p.instance for p in behind)} is in sync"
     else:
         return
     wait = Wait(code, primary.instance, "demote", primary.node, f"{primary.instance} {reason}")

@@ -92,7 +92,7 @@ def choose_turn(
     behind |= silent - restarting
     if behind:
         told = ", ".join(dict.fromkeys(peer.instance for peer in known if peer.number in behind))
-        return Turn(frozenset(restarting), why=f"{told} must follow again before the next instance is restarted")
+        return Turn(frozenset(restarting), why=f"{told} must replicate again before the next instance is restarted")
     if first is not None:
         return Turn(frozenset(restarting) - {first})
     return Turn(frozenset(restarting), leaves=promoted.instance) if promoted is not None else Turn()

@@ -140,7 +140,7 @@ def _locate_matching(work: WorkingSet, constraint: model.Location) -> None:
             groups = patterns.matches(constraint.rsc_pattern, rsc.id)
         except patterns.PatternError as error:
             pattern = constraint.rsc_pattern
-            work.warn(f'Location "{constraint.id}" is ignored: "{pattern}" is no regular expression: {error}.')
+            work.warn(f'Location "{constraint.id}" is ignored: "{pattern}" is not a regular expression: {error}.')
             return
         if groups is not None:
             filled_in = tuple(patterns.filled_in(rule, groups) for rule in constraint.rules)

@@ -25,17 +25,17 @@ UNFIT = {
 
 _POLICIES = {
     "stop": "no-quorum-policy=stop: nothing may run",
-    "freeze": "no-quorum-policy=freeze: what runs goes on, nothing is started",
+    "freeze": "no-quorum-policy=freeze: running resources keep running, nothing is started",
     "demote": "no-quorum-policy=demote: nothing is promoted, what cannot be promoted is stopped",
-    "suicide": "no-quorum-policy=suicide: the nodes of this part are fenced",
+    "suicide": "no-quorum-policy=suicide: the nodes of this partition are fenced",
 }
 
 _CIRCUMSTANCES: Mapping[str, Callable[[Reason], str]] = {
     "unconfigured": lambda r: "It is no longer configured.",
-    "blocked": lambda r: "It is blocked: nothing is done about it until a person has looked (then: hamgr cleanup).",
-    "node-maintenance": lambda r: "Its node is in maintenance: it is left as it is.",
-    "maintenance-mode": lambda r: "The cluster is in maintenance mode: it is left as it is.",
-    "unmanaged": lambda r: "It is not managed (is-managed=false): it is left as it is.",
+    "blocked": lambda r: "It is blocked: fix the cause of its failure, then run hamgr cleanup.",
+    "node-maintenance": lambda r: "Its node is in maintenance: hamgr does not start or stop it.",
+    "maintenance-mode": lambda r: "The cluster is in maintenance mode: hamgr does not start or stop it.",
+    "unmanaged": lambda r: "It is not managed (is-managed=false): hamgr does not start or stop it.",
     "no-fence-device": lambda r: (
         "Fencing is on (fencing-enabled), but there is no fence device: nothing is started, moved or stopped."
     ),
@@ -43,19 +43,19 @@ _CIRCUMSTANCES: Mapping[str, Callable[[Reason], str]] = {
     "target-role": lambda r: (
         "It is disabled (target-role=Stopped)."
         if r.data["role"] == "Stopped"
-        else f"It may not be more than {r.data['role']} (target-role)."
+        else f"Its role is limited to {r.data['role']} (target-role)."
     ),
     "no-quorum": lambda r: f"The cluster has no quorum; {_POLICIES[str(r.data['policy'])]}.",
     "no-quorum-demote": lambda r: "Without quorum it may not be promoted.",
     "no-promotion-score": lambda r: "Its agent does not offer it for promotion: no promotion score, or a negative one.",
     "promotion-barred": lambda r: f"It may not be promoted on {r.node} (constraint {r.data['constraint']}).",
-    "pending": lambda r: f"Its {r.data['operation']} on {r.node} has not come back yet.",
+    "pending": lambda r: f"Its {r.data['operation']} on {r.node} has not finished yet.",
     "failed": lambda r: (
         f"Its {_operation(r.data)} failed on {r.node} (exit code {r.data['rc']}); "
         f"{_consequence(str(r.data['on_fail']))}."
     ),
     "multiply-active": lambda r: (
-        f"It is active on more than one node; multiple-active={r.data['recovery']} says what becomes of that."
+        f"It is active on more than one node; multiple-active={r.data['recovery']} determines the recovery."
     ),
     "ticket": lambda r: f"Its ticket {r.data['ticket']} is not granted (loss-policy={r.data['policy']}).",
     "unclean": lambda r: f"Node {r.node} has to be fenced: {r.data['why']}.",
@@ -68,14 +68,14 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "failed-stop": lambda r: "its stop failed there",
     "fatal-error": lambda r: "an error that would be the same everywhere: not configured as its agent needs it",
     "for-the-role": lambda r: "a colocation wants the promoted role there, and no other instance is there",
-    "hard-error": lambda r: "an error that lasts: its agent cannot run it there",
+    "hard-error": lambda r: "a hard error: its agent cannot run it there",
     "health": lambda r: f"the node's health ({r.data['constraint']})",
     "location": lambda r: f"constraint {r.data['constraint']}",
     "masked-probe-failure": lambda r: "a probe found that it cannot run there (not installed, or wrong parameters)",
     "migration-threshold": lambda r: "it has failed there as often as migration-threshold allows (then: hamgr cleanup)",
     "not-managed": lambda r: "it is not managed and runs there",
     "on-fail-migrate": lambda r: "it failed there, and on-fail=migrate",
-    "no-shuffle": lambda r: "it stays until all instances are well, each on a node of its own",
+    "no-shuffle": lambda r: "it stays until all instances are healthy, each on a node of its own",
     "orphan": lambda r: "it is no longer configured",
     "promotion-preference": lambda r: "its promotion score there",
     "shutdown-lock": lambda r: "it waits for another node, which was shut down gracefully (shutdown-lock)",
@@ -83,12 +83,12 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "ticket": lambda r: "its ticket is not granted",
     "to-be-stopped": lambda r: "it is to be stopped",
     "utilization": lambda r: "the node has not the capacity for it (utilization)",
-    "with-dependent": lambda r: f"{r.data['dependent']}, which goes with it, {_preference(r)}{_by(r)}",
+    "with-dependent": lambda r: f"{r.data['dependent']} {_preference(r)}{_by(r)}",
     "with-primary": lambda r: f"{_company(r)}{_by(r)}",
 }
 
 _CONSEQUENCES = {
-    "ignore": "on-fail=ignore: that is not taken as a failure",
+    "ignore": "on-fail=ignore: the failure is ignored",
     "demote": "on-fail=demote: it is demoted",
     "recover": "it is recovered",
     "restart-container": "its container is restarted",
@@ -139,7 +139,7 @@ def cause(reason: str) -> str:
     if reason == "no quorum":
         return "the cluster has no quorum"
     if reason == "required stonith":
-        return "a node has to be fenced, or let in again, first"
+        return "a node has to be fenced or unfenced first"
     if reason == "resource definition change":
         return "its definition has changed since it was started"
     if reason.startswith("colocation with "):
@@ -149,7 +149,7 @@ def cause(reason: str) -> str:
         if done:
             return f"{words[1]}, on which it depends, {'has to' if words[0] == 'required' else 'cannot'} be {done}"
     if words[0] == "unrunnable" and words[-1].startswith("clone-one-or-more:"):
-        return f"too few of those that it depends on can run (constraint {words[-1].partition(':')[2]})"
+        return f"too few of its dependencies can run (constraint {words[-1].partition(':')[2]})"
     return f"of {reason}"
 
 
@@ -160,7 +160,7 @@ def change(step: Reason) -> int:
 
 
 def _preference(step: Reason) -> str:
-    return "would rather be there" if change(step) > 0 else "would rather not be there"
+    return "prefers that node" if change(step) > 0 else "avoids that node"
 
 
 def _company(step: Reason) -> str:
@@ -171,7 +171,7 @@ def _company(step: Reason) -> str:
         return f"it has to be where {primary} is, which is {f'on {where}' if where else 'nowhere'}"
     if wanted <= -INFINITY:
         return f"it must not be where {primary} is"
-    return f"it would rather be {'with' if wanted > 0 else 'apart from'} {primary}"
+    return f"it prefers to be {'with' if wanted > 0 else 'apart from'} {primary}"
 
 
 def _by(step: Reason) -> str:

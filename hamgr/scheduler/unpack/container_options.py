@@ -166,5 +166,5 @@ def complaints(config: model.Bundle) -> list[str]:
     ]
     start = config.network.get("ip-range-start")
     if start is not None and not _following(start):
-        found.append(f'Bundle "{config.id}": ip-range-start="{start}" is no IPv4 address to count up from.')
+        found.append(f'Bundle "{config.id}": ip-range-start="{start}" is not an IPv4 address.')
     return found

@@ -30,7 +30,7 @@
       last = change.data;
     });
     changes.onerror = () => {
-      line.textContent = "Not live: the server does not answer. What stands here is old.";
+      line.textContent = "Not live: the server does not answer. This page is out of date.";
       changes.close();
       setTimeout(again, wait);
     };

@@ -39,7 +39,7 @@ def main() -> int:
     console = Console(highlight=False, width=None if sys.stdout.isatty() else _WIDTH)
     teller = Display(console)
     if not acts:
-        print(f"demo: nothing to play: {'; '.join(left_out(chosen))}", file=sys.stderr)
+        print(f"demo: nothing to run: {'; '.join(left_out(chosen))}", file=sys.stderr)
         return int(Exit.NO_PERMISSION)
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # either way the sandbox is taken down
     baseline = None
@@ -61,29 +61,27 @@ def main() -> int:
         console.print(sentence, style="yellow")
     for sentence in sentences:
         console.print(sentence, style="bold green" if kept and sentence is sentences[0] else "" if kept else "bold red")
-    console.print(
-        "Pacemaker 2.1.5 and Kubernetes 1.36 were measured on real clusters (docs/performance.md). "
-        f"Every step: {options.application.results}",
-        style="dim",
-    )
+    console.print(f"Every step: {options.application.results}", style="dim")
     return 0 if kept else 1
 
 
 def _options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="make demo", description="A database, faults, and what a client saw.")
+    parser = argparse.ArgumentParser(
+        prog="make demo", description="Inject faults into a database, and measure the outages that a client sees."
+    )
     parser.add_argument(
         "--set",
         choices=APPLICATIONS,
         default="single",
-        help="on what: one server, or master and slave",
+        help="one server, or a master and replicas",
     )
     parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN, help="the back end")
-    parser.add_argument("--runs", type=int, default=1, help="play the story so many times; the table shows medians")
+    parser.add_argument("--runs", type=int, default=1, help="number of runs; the table shows medians")
     names = dict.fromkeys(act.name for acts in ACTS.values() for act in acts)
     parser.add_argument("--only", nargs="*", choices=names, help="these faults only")
     parser.add_argument("--baseline", action="store_true", help="then the same with plain Kubernetes' controllers")
     parser.add_argument(
-        "--patience", type=float, default=120.0, help="seconds after which plain Kubernetes is given up, per fault"
+        "--patience", type=float, default=120.0, help="seconds to wait for plain Kubernetes to recover from each fault"
     )
     parser.add_argument(
         "--dir", type=Path, default=Path("build/demo-sandbox"), help="where the sandbox keeps its files"
@@ -94,9 +92,9 @@ def _options() -> argparse.Namespace:
         parser.error("--runs must be at least 1")
     options.application = APPLICATIONS[options.set]
     if options.baseline and options.set != "single":
-        parser.error("--baseline is there for one server only: plain Kubernetes promotes nobody")
+        parser.error("--baseline works with one server only: plain Kubernetes does not promote replicas")
     if options.keep and options.baseline:
-        parser.error("--keep and --baseline do not go together: both want the sandbox")
+        parser.error("--keep and --baseline cannot be combined: both need the sandbox")
     return options
 
 
@@ -129,7 +127,7 @@ def _kubernetes(
     """Play the story with a plain Deployment. What the sandbox's controllers cannot recover ends it, not the demo."""
     console.print()
     console.rule("The same with a plain Deployment, in real time", style="dim")
-    console.print(f"A fault is given up after {options.patience:g} s (--patience).")
+    console.print(f"Each fault has {options.patience:g} s to recover (--patience).")
     results: dict[str, list[Result]] = {act.name: [] for act in acts}
     stage = DemoCluster(options.dir, hamgr=False, kubernetes=options.kubernetes)
     try:

@@ -74,16 +74,16 @@ def outage_of(results: Sequence[Result]) -> str:
 def table(
     acts: Iterable[Act], results: Mapping[str, list[Result]], baseline: Mapping[str, list[Result]] | None
 ) -> Table:
-    """What the client saw of each fault, beside what others make of it; also the faults that were left out."""
+    """What the client saw of each fault, beside the baseline if one was run; also the faults that were left out."""
     made = Table(box=box.SIMPLE_HEAD, show_edge=False, padding=(0, 1, 0, 0), collapse_padding=True)
     made.add_column("fault")
-    for column in ("outage", "at most", "acked", "found", "twice", "2nd writer", "Pacemaker", "Kubernetes"):
+    for column in ("outage", "at most", "acked", "found", "twice", "2nd writer"):
         made.add_column(column, justify="right")
     if baseline is not None:
-        made.add_column("Kubernetes here", justify="right")
+        made.add_column("plain Kubernetes", justify="right")
     for act in acts:
         if act.left_out:
-            made.add_row(Text(act.title), Text("left out", style="dim"), *_elsewhere(act))
+            made.add_row(Text(act.title), Text("left out", style="dim"), *_skipped_cells(act))
             continue
         mine = results[act.name]
         late = any(result.outage_s > act.bound_s for result in mine)
@@ -96,8 +96,6 @@ def table(
             Text(str(sum(result.found for result in mine)), style="bold red" if broken else ""),
             Text(str(sum(result.duplicates for result in mine))),
             Text("YES", style="bold red") if any(result.second_writer for result in mine) else Text("no"),
-            Text(act.pacemaker),
-            Text(act.kubernetes),
         ]
         if baseline is not None:
             row.append(Text(outage_of(baseline[act.name]) if baseline.get(act.name) else "-"))
@@ -105,9 +103,9 @@ def table(
     return made
 
 
-def _elsewhere(act: Act) -> list[Text]:
-    """The rest of the row of an act that was not played: its bound, and what others make of it."""
-    return [Text(f"{act.bound_s:g} s"), *(Text("-") for _ in range(4)), Text(act.pacemaker), Text(act.kubernetes)]
+def _skipped_cells(act: Act) -> list[Text]:
+    """The rest of the row of an act that was not played: only its bound."""
+    return [Text(f"{act.bound_s:g} s"), *(Text("-") for _ in range(4))]
 
 
 def left_out(acts: Iterable[Act]) -> list[str]:

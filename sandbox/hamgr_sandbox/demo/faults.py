@@ -1,4 +1,4 @@
-"""The demo's faults, each with its undoing and with the figures of plain Kubernetes and Pacemaker."""
+"""The demo's faults, and how each is undone."""
 
 from __future__ import annotations
 
@@ -20,8 +20,7 @@ class Act:
     title, deed: for people; the deed names what was hit ({where}). bound_s: the outage that must not be exceeded.
     clients: how many write, each ten rows a second; the outage is that of the one who has waited longest.
     needs_root: why an ordinary user cannot play it; empty: he can.
-    kubernetes, pacemaker: outages measured on real ones (docs/performance.md says how), in words. strike: makes the
-    fault and says what was hit. mend: undoes it.
+    strike: makes the fault and says what was hit. mend: undoes it.
     """
 
     name: str
@@ -29,8 +28,6 @@ class Act:
     deed: str
     bound_s: float
     strike: Callable[[DemoCluster], str]
-    kubernetes: str = "-"
-    pacemaker: str = "-"
     mend: Callable[[DemoCluster, str], None] = lambda _stage, _where: None
     cuts_off: bool = False  # the old database runs on, cut off
     at_rest: bool = False  # not before the leader has left the database's host, as it does after a failover
@@ -116,7 +113,6 @@ SINGLE_ACTS = (
         title="pod deleted",
         deed="kubectl delete pod {where}",
         bound_s=3.0,
-        kubernetes="10.8 s",
         strike=_delete_pod,
     ),
     Act(
@@ -124,8 +120,6 @@ SINGLE_ACTS = (
         title="container killed",
         deed="SIGKILL to MariaDB in pod {where}",
         bound_s=2.0,
-        kubernetes="1.9 s",
-        pacemaker="2.2 s",
         strike=_kill_container,
     ),
     Act(
@@ -141,8 +135,6 @@ SINGLE_ACTS = (
         title="host crashed",
         deed="power off: {where}, where MariaDB runs",
         bound_s=8.0,
-        kubernetes="> 900 s",
-        pacemaker="9.5 s",
         strike=_on_active_host(Sandbox.crash),
         at_rest=True,
         mend=lambda stage, node: stage.sandbox.start(node),
@@ -150,9 +142,8 @@ SINGLE_ACTS = (
     Act(
         name="host-partitioned",
         title="host cut off, still writing",
-        deed="network cut: {where}; MariaDB runs on there, and a client beside it goes on writing",
+        deed="network cut: {where}; MariaDB keeps running there, and a local client keeps writing",
         bound_s=9.0,
-        pacemaker="9.6 s",
         strike=_on_active_host(Sandbox.partition),
         at_rest=True,
         mend=lambda stage, node: stage.sandbox.heal(node),
@@ -162,7 +153,7 @@ SINGLE_ACTS = (
     Act(
         name="disk-hung",
         title="disk hangs",
-        deed="no write to the disk of claim {where} comes back any more; queries are answered",
+        deed="writes to the disk of claim {where} hang; queries are answered",
         bound_s=30.0,
         strike=_on_disk(lambda stage: stage.sandbox.storage.stall(CLAIM)),
         mend=lambda stage, claim: stage.sandbox.storage.unstall(claim),
@@ -200,7 +191,7 @@ REPLICATED_ACTS = (
     Act(
         name="host-partitioned",
         title="master's host cut off, still writing",
-        deed="network cut: {where}; the master runs on there, and a client beside it goes on writing",
+        deed="network cut: {where}; the master keeps running there, and a local client keeps writing",
         bound_s=4.5,
         strike=_on_active_host(Sandbox.partition),
         at_rest=True,
@@ -226,7 +217,7 @@ REPLICATED_ACTS = (
     ),
     Act(
         name="replica-reseeded",
-        title="replica seeded anew",
+        title="replica reseeded",
         deed="hamgr {where}: its data is replaced by a copy of the master's",
         bound_s=3.0,
         strike=_reseed,

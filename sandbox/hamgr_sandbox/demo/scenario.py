@@ -67,7 +67,7 @@ def play(stage: DemoCluster, act: Act, number: int, teller: Display, patience_s:
 
 def _conclude(result: Result, inside: list[Acknowledged], struck: float, teller: Display) -> None:
     if inside:
-        gone = "then its disk was gone" if result.back else "nobody has taken its disk"
+        gone = "then its disk was gone" if result.back else "its disk was not detached"
         teller.at(max(row.at for row in inside) - struck, f"last row that the old database acknowledged: {gone}")
     if not result.back:
         teller.conclude(f"not back after {result.outage_s:.0f} s; given up", good=False)

@@ -264,7 +264,7 @@ def test_the_stop_of_a_silent_server_that_sigkill_does_not_end_fails_long_before
     server.freeze()
     result = agent.perform("stop", context("db", "n1", **params))
     assert result.rc is Ocf.ERR_GENERIC
-    assert "cannot be stopped: its processes do not end" in result.reason
+    assert "cannot be stopped: its processes do not exit" in result.reason
 
 
 def test_a_server_whose_disk_was_full_a_moment_ago_is_not_waited_for_long(
@@ -435,7 +435,7 @@ def test_a_write_that_waits_for_a_lock_says_nothing_against_the_disk(
             now[0] += 20
             result = agent.perform("monitor", replace(ctx, interval_ms=10_000))
             assert (result.rc, result.heard, "unprobed-db" in result.attributes) == (Ocf.OK, True, False)
-            assert "did not write hamgr's row: Lock wait timeout" in result.reason
+            assert "failed the write probe: Lock wait timeout" in result.reason
     finally:
         blocker.close()
 
@@ -450,7 +450,7 @@ def test_a_disk_that_hangs_is_noticed_though_the_server_answers(
     wait_until(lambda: agent.perform("monitor", ctx).rc is not Ocf.OK)
     result = agent.perform("monitor", ctx)
     assert result.rc is Ocf.ERR_GENERIC
-    assert "answers, but its disk does not: no write has come back within" in result.reason
+    assert "answers, but its disk does not: no write has completed within" in result.reason
     assert server_on_disk.sql("SELECT 1") == [(1,)]
     disk.unstall("pvc-1")
     wait_until(lambda: agent.perform("monitor", ctx).rc is Ocf.OK)
@@ -470,7 +470,7 @@ def test_so_it_is_by_a_stop_that_comes_before_the_monitor_knows(
     disk.stall("pvc-1")
     assert agent.for_new_leader().perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "300ms"})).rc
     result = agent.perform("stop", replace(context("db", "n1", timeout_s=30.0, **params), timeout_s=30.0))
-    assert "cannot be stopped: its processes do not end" in result.reason
+    assert "cannot be stopped: its processes do not exit" in result.reason
 
 
 def test_the_row_of_the_last_leader_has_as_long_as_any_other(
@@ -488,7 +488,7 @@ def test_the_row_of_the_last_leader_has_as_long_as_any_other(
     assert agent.perform("monitor", ctx).rc is Ocf.OK
     overdue = agent.perform("monitor", replace(ctx, params={**ctx.params, "write_timeout": "2s"}))
     assert overdue.rc is Ocf.ERR_GENERIC
-    assert "an earlier session of hamgr's does not end" in overdue.reason
+    assert "an earlier hamgr session is still open" in overdue.reason
 
 
 def test_a_server_that_falls_silent_in_the_middle_of_the_write_has_its_grace(

@@ -202,7 +202,9 @@ def test_a_claim_without_a_volume_is_waited_for_and_costs_no_node(
     ctx = context("db", "n1", namespace="default", template=WITH_DISK)
     result = agent.perform("start", ctx)
     assert result.waiting
-    assert "claim default/data has no volume yet, and the agent `volume` alone has one made" in result.reason
+    assert (
+        "claim default/data has no volume yet: add a resource with the agent `volume` to provision one" in result.reason
+    )
     assert agent.may_start(ctx).rc is Ocf.OK, "its group's disk may start first"
 
 
@@ -259,7 +261,7 @@ def test_a_volume_in_use_elsewhere_is_named(world: ScriptedCluster, context: Con
     wait_until(lambda: pod(world.kube, "backup")["status"].get("phase") == "Running")
     result = agent.perform("start", context("db", "n1", timeout_s=60, template=WITH_DISK))
     assert result.rc is Ocf.ERR_GENERIC
-    assert "pod db-n1 may not start beside another user of its disk: pod default/backup on n2 uses" in result.reason
+    assert "pod db-n1 cannot start while another pod uses its disk: pod default/backup on n2 uses" in result.reason
     assert gone(world.kube, "db-n1")
 
 
@@ -285,7 +287,7 @@ def test_nothing_starts_beside_another_pod_of_the_node(
     wait_until(lambda: pod(world.kube, "backup")["status"].get("phase") == "Running")
     result = agent.perform("start", context("db", "n1", timeout_s=60, template=WITH_DISK))
     assert result.rc is Ocf.ERR_GENERIC
-    assert "pod default/backup on n1 uses claim default/data; end that one first" in result.reason
+    assert "pod default/backup on n1 uses claim default/data; stop that pod first" in result.reason
     assert gone(world.kube, "db-n1")
 
 
@@ -316,7 +318,7 @@ def test_of_two_resources_of_one_claim_that_are_started_at_once_one_makes_a_pod(
         results = [each.result(60) for each in started]
     assert sorted(result.rc for result in results) == [Ocf.OK, Ocf.ERR_GENERIC]
     (why,) = (result.reason for result in results if result.rc is not Ocf.OK)
-    assert "may not start beside another user of its disk" in why
+    assert "cannot start while another pod uses its disk" in why
     assert gone(world.kube, "a-n1") is not gone(world.kube, "b-n1"), "the other one was never there"
 
 
@@ -345,7 +347,7 @@ def test_a_claim_that_the_watch_does_not_show_yet_is_one_of_one_writer(
     ctx = context("db", "n1", timeout_s=60, template=WITH_DISK)
     blind = Blind(access(ctx).cache)
     result = agent.perform("start", replace(ctx, cache=blind))  # type: ignore[arg-type]
-    assert "uses claim default/data; end that one first" in result.reason
+    assert "uses claim default/data; stop that pod first" in result.reason
 
 
 class Blind:
@@ -399,7 +401,7 @@ def test_somebody_elses_pod_of_that_name_is_left_alone(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:
     foreign = world.kube.post(POD.collection("default"), {"metadata": {"name": "db-n1"}, "spec": PLAIN})
-    assert "is not this resource's" in agent.perform("start", context("db", "n1", template=PLAIN)).reason
+    assert "does not belong to this resource" in agent.perform("start", context("db", "n1", template=PLAIN)).reason
     assert agent.perform("stop", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     assert agent.perform("monitor", context("db", "n1", template=PLAIN)).rc is Ocf.NOT_RUNNING
     assert uid_of(pod(world.kube, "db-n1")) == uid_of(foreign)
@@ -514,7 +516,7 @@ def test_the_node_is_asked_again_soon_about_a_pod_removed_by_force(
 
 
 NFS = PLAIN | {"volumes": [{"name": "v", "nfs": {"server": "files", "path": "/db"}}]}
-UNCONFIRMED = "removed without its kubelet's confirmation: only the hamgrd on n1 can say"
+UNCONFIRMED = "removed without its kubelet's confirmation: the hamgrd on n1 must confirm"
 
 
 def forced(world: ScriptedCluster, cache: Cache) -> str:
@@ -1159,7 +1161,7 @@ def test_a_kubelet_that_is_late_after_an_outage_of_the_api_server_fails_no_stop(
     said: list[str] = []
     if back_for_s > 60:
         result = agent.perform("stop", replace(context("db", "n1", template=PLAIN), held_up=said.append))
-        assert ("its processes do not end" in result.reason, any(said)) == (True, False)
+        assert ("its processes do not exit" in result.reason, any(said)) == (True, False)
         return
     with pytest.raises(ActionTimeout, match="has not confirmed that"):
         agent.perform("stop", replace(context("db", "n1", timeout_s=5, template=PLAIN), held_up=said.append))
@@ -1261,7 +1263,7 @@ def test_a_parked_pod_on_a_silent_node_is_removed_by_force_before_the_disk_is_re
     stop = parked_beside(world, context, agent)
     world.script.dead.add("n2")
     world.script.stubborn.add("db-n1")
-    with pytest.raises(ActionTimeout, match="db-n1 has been told to stop"):
+    with pytest.raises(ActionTimeout, match="db-n1 is terminating"):
         agent.perform("stop", replace(stop, deadline=stop.clock() + 6))
     assert gone(world.kube, "db-n2")
 
@@ -1276,12 +1278,12 @@ def test_no_pod_is_made_beside_a_parked_one_of_whose_deletion_its_kubelet_has_no
     world.kube.delete(POD.path("db-n2", "default"), uid=uid_of(pod(world.kube, "db-n2")), grace=0)
     wait_until(lambda: cache.get(POD, "db-n2", "default") is None)
     there = replace(context("db", "n2", template=WITH_DISK, unmounted=lambda *_: True), departed=lambda *_: said)
-    assert "the kubelet of n2 has not let go of UID" in agent.perform("park", there).reason
+    assert "the kubelet of n2 has not released UID" in agent.perform("park", there).reason
     given_up = agent.perform("stop", replace(there, host=lambda _: HostView("it hangs")))
     assert (given_up.rc, given_up.reason.endswith("does not work: it hangs")) == (Ocf.ERR_GENERIC, True)
     assert gone(world.kube, "db-n2")
     assert agent.perform("stop", context("db", "n1", template=WITH_DISK)).rc is Ocf.OK
-    with pytest.raises(ActionTimeout, match="the kubelet of n2 has not let go of UID"):
+    with pytest.raises(ActionTimeout, match="the kubelet of n2 has not released UID"):
         agent.perform("start", replace(there, deadline=there.clock() + 1))
     assert gone(world.kube, "db-n2")
 

@@ -270,7 +270,7 @@ def test_endpoints_that_stand_still_fail_no_start_and_are_told(world: ScriptedCl
     assert (unsure.rc, unsure.attributes) == (Ocf.OK, {})
     now[0] += 5.0
     late = anothers.perform("monitor", ctx)
-    assert (late.rc, "does Kubernetes' controller manager work?" in late.reason) == (Ocf.DEGRADED, True)
+    assert (late.rc, "check that kube-controller-manager is running" in late.reason) == (Ocf.DEGRADED, True)
     world.script.no_endpoints = False
     world.nudge()
     wait_until(lambda: AGENT.perform("monitor", ctx) == ActionResult(Ocf.OK, "", {"ailing-ip": None}))
@@ -298,7 +298,7 @@ def test_that_a_selector_keeps_clients_from_such_a_pod_is_told(world: ScriptedCl
     assert AGENT.perform("start", context("ip", "n1", timeout_s=1.0, **PARAMS)).rc is Ocf.OK
     now = [time.monotonic()]
     ctx = replace(context("ip", "n1", **PARAMS), clock=lambda: now[0], deadline=1e9)
-    wait_until(lambda: "readiness probe does not say so" in AGENT.perform("monitor", ctx).reason)
+    wait_until(lambda: "readiness probe has not passed, so" in AGENT.perform("monitor", ctx).reason)
     now[0] += 5.0
     assert AGENT.perform("monitor", ctx).rc is Ocf.DEGRADED
 
@@ -345,5 +345,5 @@ def test_a_pod_that_is_not_ready_is_its_own_agents_matter(world: ScriptedCluster
     assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
     world.script.unready.add("db-n1")
     world.nudge()
-    wait_until(lambda: "clients wait" in AGENT.perform("monitor", context("ip", "n1", **PARAMS)).reason)
+    wait_until(lambda: "clients cannot reach it" in AGENT.perform("monitor", context("ip", "n1", **PARAMS)).reason)
     assert AGENT.perform("monitor", context("ip", "n1", **PARAMS)).rc is Ocf.OK

@@ -192,7 +192,7 @@ def test_a_claim_that_waits_for_its_first_consumer_is_bound_for_this_node(
     world: ScriptedCluster, context: Context
 ) -> None:
     unbound_claim(world, "disk.x")
-    with pytest.raises(ActionTimeout, match=r"provisioner disk\.x has not made its volume yet, for node n2"):
+    with pytest.raises(ActionTimeout, match=r"provisioner disk\.x has not created its volume yet, for node n2"):
         AGENT.perform("start", context("disk", "n2", timeout_s=0.5, claim="fresh"))
     claim = world.kube.get(PVC.path("fresh", "default"))
     assert annotations_of(claim)["volume.kubernetes.io/selected-node"] == "n2"
@@ -208,7 +208,7 @@ def test_a_class_that_makes_no_volumes_is_refused_with_the_reason(world: Scripte
     unbound_claim(world, "kubernetes.io/no-provisioner")
     result = AGENT.perform("start", context("disk", "n2", claim="fresh"))
     assert result.rc is Ocf.ERR_CONFIGURED
-    assert "StorageClass later makes no volumes (kubernetes.io/no-provisioner)" in result.reason
+    assert "StorageClass later does not provision volumes (kubernetes.io/no-provisioner)" in result.reason
 
 
 def test_a_disk_of_another_zone_bars_this_node_alone(world: ScriptedCluster, context: Context) -> None:
@@ -388,7 +388,7 @@ def test_stop_does_not_wait_for_a_parked_pod_whose_kubelet_does_not_work(
     world.script.dead.add("n1")
     result = AGENT.perform("stop", replace(context("disk", "n1", claim="data"), host=lambda _: HostView("it hangs")))
     assert result.rc is Ocf.ERR_GENERIC
-    assert result.reason.endswith("pod db-n1 cannot be ended: the kubelet of n1 does not work: it hangs")
+    assert result.reason.endswith("pod db-n1 cannot be stopped: the kubelet of n1 does not work: it hangs")
     assert where(world.kube, volume) == [("n1", True)]
 
 
@@ -405,7 +405,7 @@ def held_after_force_delete(world: ScriptedCluster) -> Any:
 def test_no_detach_while_the_kubelet_may_have_it_mounted(world: ScriptedCluster, context: Context) -> None:
     volume = held_after_force_delete(world)
     for said in (None, False):
-        with pytest.raises(ActionTimeout, match="is not proved to be off n1"):
+        with pytest.raises(ActionTimeout, match="is not confirmed to be detached from n1"):
             AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data", unmounted=lambda *_, s=said: s))
         assert where(world.kube, volume) == [("n1", True)]
 
@@ -433,7 +433,7 @@ def test_a_node_that_was_deleted_in_kubernetes_lets_go_of_the_disk_by_its_own_wo
 ) -> None:
     volume = held_after_force_delete(world)
     world.kube.delete(NODE.path("n1"), uid=uid_of(world.kube.get(NODE.path("n1"))), grace=None)
-    with pytest.raises(ActionTimeout, match="node n1 is unknown to Kubernetes, so nobody can say"):
+    with pytest.raises(ActionTimeout, match="node n1 is unknown to Kubernetes, so hamgr cannot check"):
         AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
     assert where(world.kube, volume) == [("n1", True)]
     assert AGENT.perform("stop", context("disk", "n1", claim="data", unmounted=lambda *_: True)).rc is Ocf.OK
@@ -687,7 +687,7 @@ def test_of_a_driver_that_attaches_nothing_only_the_nodes_own_word_counts(
     """The kubelet's volumesInUse never lists such a volume, so that it is not there proves nothing."""
     world.add_volume("data")
     world.kube.post(CSI_DRIVER.collection(), {"metadata": {"name": "disk.test"}, "spec": {"attachRequired": False}})
-    with pytest.raises(ActionTimeout, match="only the hamgrd on n1 can say"):
+    with pytest.raises(ActionTimeout, match="the hamgrd on n1 must confirm"):
         AGENT.perform("stop", context("disk", "n1", timeout_s=0.5, claim="data"))
     told = context("disk", "n1", claim="data", unmounted=lambda *_: True)
     assert AGENT.perform("stop", told).rc is Ocf.OK
@@ -770,7 +770,7 @@ def test_a_node_gets_a_disk_back_that_a_fence_took_from_it_once_it_has_let_go(
     status = {"status": {"volumesInUse": [volume.released_mark]}}
     world.kube.patch_merge(f"{NODE.path('n1')}/status", status)
     for said in (None, False):
-        with pytest.raises(ActionTimeout, match="a fence has taken pv-data from n1"):
+        with pytest.raises(ActionTimeout, match="a fence has detached pv-data from n1"):
             AGENT.perform("start", context("disk", "n1", timeout_s=0.5, claim="data", unmounted=lambda *_, s=said: s))
         assert where(world.kube, volume) == []
     status["status"]["volumesInUse"] = [volume.unique_name]  # it has reported, and has it mounted still

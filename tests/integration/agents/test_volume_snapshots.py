@@ -88,7 +88,7 @@ def make_claim(kube: Kube, ctx: ActionContext) -> None:
     waits(ctx)
     kube.patch_merge(f"{SNAPSHOT}/status", {"status": {"readyToUse": True, "restoreSize": "2Gi"}})
     assert may_start(ctx)
-    assert "it is being made of VolumeSnapshot default/hamgr-seed-data-2" in waits(ctx)
+    assert "it is being created from VolumeSnapshot default/hamgr-seed-data-2" in waits(ctx)
 
 
 def bind(kube: Kube, cache: Cache, world: ScriptedCluster) -> None:
@@ -116,7 +116,7 @@ class Refusing:
 def test_a_claim_is_made_step_by_step_and_no_step_waits(kube, cache, world, third) -> None:
     assert may_start(third)
     assert not snapshots(kube), "to ask has no effect"
-    assert "of claim data-1 is being made" in waits(third)
+    assert "of claim data-1 is being created" in waits(third)
     assert "no snapshot controller" in waits(third) == waits(third, "may-start")
     (snapshot,) = snapshots(kube)
     assert source_of(snapshot) == ("data-1", uid_of(kube.get(PVC.path("data-1", "default"))))
@@ -163,7 +163,7 @@ def test_without_the_kind_or_the_right_the_remedy_is_told(kube, third) -> None:
     assert "apply config/rbac-snapshots.yaml" in waits(replace(third, kube=Refusing(kube)))
     definition = f"{DEFINITIONS}/{DEFINITION['metadata']['name']}"
     kube.delete(definition, uid=uid_of(kube.get(definition)), grace=0)
-    assert "knows no VolumeSnapshots (snapshot.storage.k8s.io/v1): install" in waits(third)
+    assert "the VolumeSnapshot API is not available (snapshot.storage.k8s.io/v1): install" in waits(third)
 
 
 def test_without_the_parameter_a_claim_is_only_waited_for(kube, third) -> None:

@@ -113,7 +113,7 @@ def test_one_that_hangs_is_killed_and_keeps_nobody_else(desk: Desk) -> None:
     desk.sender.tell(lost())
     wait_until(lambda: desk.arrived("log.1"))
     wait_until(lambda: "cannot deliver alert hang" in desk.troubles())
-    assert "was not done after 0.5 s and was killed" in desk.troubles()
+    assert "timed out after 0.5 s and was killed" in desk.troubles()
     group = int((desk.directory / "pid").read_text())
     wait_until(lambda: not any(_is_alive(pid) for pid in (group,)))
 
@@ -143,7 +143,7 @@ def test_who_does_not_keep_up_loses_the_oldest(desk: Desk) -> None:
 @pytest.mark.parametrize(
     ("path", "trouble"),
     [
-        ("missing.sh", "there is no missing.sh on this node: it belongs into DIRECTORY"),
+        ("missing.sh", "there is no missing.sh on this node: put it in DIRECTORY"),
         ("/bin/sh", "/bin/sh is not used on this node: hamgrd.yaml lists DIRECTORY (alerts: directories)"),
         ("DIRECTORY/../evil", "is not used on this node"),
         ("plain.txt", "plain.txt cannot be executed: `chmod +x` it"),

@@ -104,7 +104,9 @@ def test_the_last_word_of_a_leader_that_is_gone_is_not_ok_under_the_next(store, 
     leadership.resign()
     store.transact(puts={"leader": {"node": "n2"}})
     assert main(["status", "-s"]) == 1
-    assert capsys.readouterr().out.startswith("CLUSTER WARN: this is what n1 wrote, whose hamgrd is gone: n2 leads")
+    assert capsys.readouterr().out.startswith(
+        "CLUSTER WARN: this status was written by n1, whose hamgrd is gone: n2 leads"
+    )
 
 
 def test_status_is_what_the_leader_published(store, leadership, capsys):
@@ -174,7 +176,7 @@ def test_apply_names_the_nodes_that_have_to_be_emptied(store, capsys):
     store.compare_and_put("status", StatusDoc("sandbox", nodes=running).to_value(), 0)
     assert main(["apply", "-f", str(EXAMPLE)]) == 0
     said = capsys.readouterr().out
-    assert "node n9 is not in the file any more and runs something: it is emptied first" in said
+    assert "node n9 is not in the file any more and still runs resources: it is drained first" in said
     assert "n8" not in said
 
 
@@ -379,7 +381,7 @@ def test_a_fence_that_takes_too_long_goes_on_without_us(store, leadership, leade
 
     leader(answer)
     assert main(["fence", "n2", "-y", "--timeout", "1"]) == 124
-    assert f"not ended within 1 s; fence {record.id} goes on without this command" in capsys.readouterr().err
+    assert f"not finished within 1 s; fence {record.id} continues without this command" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("taken", "told"), [(False, "nothing was done"), (True, "it may still be carried out")])
@@ -398,7 +400,7 @@ def test_whoever_gives_up_learns_what_becomes_of_the_request(store, leadership, 
 
 
 def test_waiting_for_a_leader_is_not_silent(store, capsys):
-    with pytest.raises(RequestTimeout, match="it was called off: nothing was done"):
+    with pytest.raises(RequestTimeout, match="it was canceled: nothing was done"):
         ask_through(store, Standby("n1", on=True), timeout_s=0.1)
     assert capsys.readouterr().err == "there is no leader: waiting up to 0.1 s for a leader\n"
 
@@ -439,7 +441,10 @@ def test_revisions_are_kept_compared_and_applied_again(store, tmp_path, capsys):
     assert applied(tmp_path, CLUSTER.replace("state: a", "state: b")) == 0
     shown = capsys.readouterr().out
     assert "-  - {id: db, agent: dummy, params: {state: a}}\n+  - {id: db, agent: dummy, params: {state: b}}" in shown
-    assert "applied as revision 2; no hamgrd leads: the next one will; undo: hamgr config rollback 1" in shown
+    assert (
+        "applied as revision 2; there is no leader: the next one will carry it out; undo: hamgr config rollback 1"
+        in shown
+    )
     assert main(["config", "history", "-o", "json"]) == 0
     kept = json.loads(capsys.readouterr().out)
     assert [(one["number"], "@" in one["by"], one["at"][:2]) for one in kept] == [(1, True, "20"), (2, True, "20")]

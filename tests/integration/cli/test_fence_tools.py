@@ -157,7 +157,7 @@ def test_a_device_that_does_not_work_is_a_warning(hamgr, rack, store):
         broken.unlink()
         rack[1].write_text(rack[1].read_text().replace("retries: 3", "retries: 2"))
     out = hamgr("status")[1]
-    assert "level watchdog is configured for n1, whose hamgrd does not promise to fence the node" in out
+    assert "level watchdog is configured for n1, whose hamgrd does not have self-fencing enabled" in out
 
 
 def test_a_dry_run_and_the_history(hamgr, sandbox):

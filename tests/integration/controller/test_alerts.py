@@ -41,7 +41,7 @@ def test_a_lost_node_its_fence_and_the_restart_are_told_in_this_order(site, tmp_
 def test_a_program_that_is_missing_is_a_warning(site, tmp_path: Path) -> None:
     site.alerts = AlertSender("t", "n1", Directories((tmp_path,)))
     site.whole(site.cluster + "alerts: [{id: mail, path: mail.sh}]\n")
-    expected = f"n1 cannot deliver alert mail: there is no mail.sh on this node: it belongs into {tmp_path}"
+    expected = f"n1 cannot deliver alert mail: there is no mail.sh on this node: put it in {tmp_path}"
     wait_until(lambda: expected in site.status().warnings, seen=lambda: site.status().warnings)
 
 

@@ -45,6 +45,6 @@ def test_two_users_of_one_disk_are_found_by_what_the_workloads_template_names(wo
     assert problem.startswith("the pods of db and dump all write to claim default/disk-shared-0 (ReadWriteOnce)")
     told = "\n".join(found.notes)
     assert "claim default/missing does not exist: late waits for it" in told
-    assert "deployment/gone in namespace default does not exist: what its template mounts is not known" in told
+    assert "deployment/gone in namespace default does not exist: the volumes of its template are unknown" in told
     assert "statefulset/shared in namespace default, whose template db uses, asks for 1 replicas of its own" in told
     assert "PersistentVolume pv-shared has reclaim policy Delete" in told

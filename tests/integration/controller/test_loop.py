@@ -128,7 +128,8 @@ def test_a_leader_that_hands_over_leaves_behind_why(run: Any, store: Store) -> N
     wait_until(lambda: not running.leads)
     told = [event["text"] for _, event in read_events(store) if event["code"] == "handing_over"]
     assert told == [
-        "n1 leads no more: it has not seen the Kubernetes API server for too long; one that sees it leads next"
+        "n1 leads no more: it has not reached the Kubernetes API server for too long; a node that can reach it takes "
+        "over"
     ]
 
 
@@ -149,7 +150,7 @@ def test_who_cannot_read_the_cluster_file_leaves_the_lead_to_others_and_says_so_
     assert (running.leads, offers()) == (True, 1)
     (finding,) = [f for f in store.get("status").value["findings"] if f["code"] == "configuration-unusable"]  # type: ignore[union-attr]
     assert finding["severity"] == "critical"
-    assert "Nothing is started, watched or fenced" in finding["text"]
+    assert "Nothing is started, monitored or fenced" in finding["text"]
     store.transact(puts={"members/n2": {"node": "n2", "boot_id": "b", "id": "upgraded"}})
     wait_until(lambda: offers() == 2)
 

@@ -149,7 +149,7 @@ def test_a_confirmation_is_recorded_with_who_gave_it(site):
     assert site.session.asked == []
     site.ask("confirm", {"node": "n3", "reason": "I pulled the plug", "anyway": True})
     (record,) = site.session.asked
-    assert "who was told that node n3 is a member" in str(record.reason)
+    assert "who was warned that node n3 is a member" in str(record.reason)
     assert record.confirmation.reason == "I pulled the plug"
     assert "@" in record.confirmation.user
     assert [level.level for level in record.levels] == ["manual"]
@@ -251,7 +251,7 @@ REFUSALS = {
     "restart of nothing": ("restart", {"resource": "x"}, 105, "there is no resource 'x'"),
     "a field of another version": ("standby", {"node": "n1", "on": True, "soon": 1}, 78, "there is no 'soon'"),
     "an unknown kind": ("dance", {}, 78, "does not know the request 'dance'"),
-    "fence of nothing": ("fence", {"target": "n9"}, 105, "neither a node nor a pod of hamgr's called 'n9'"),
+    "fence of nothing": ("fence", {"target": "n9"}, 105, "neither a node nor a managed pod called 'n9'"),
     "fence by no level": ("fence", {"target": "n1", "level": "magic"}, 64, "there is no fencing level 'magic'"),
     "plan for nothing": ("fence-plan", {"target": "n9"}, 105, "nodes are n1, n2, n3"),
     "confirm for nobody": ("confirm", {"node": "n9", "reason": ""}, 68, "there is no node 'n9'"),
@@ -266,7 +266,7 @@ REFUSALS = {
     "clear of nothing": ("clear", {"resource": "x", "node": ""}, 105, "there is no resource 'x'"),
     "standby of nobody": ("standby", {"node": "", "on": True}, 68, "there is no node ''"),
     "maintenance of nobody": ("maintenance", {"node": "n9", "on": True}, 68, "there is no node 'n9'"),
-    "no such role": ("target-role", {"resource": "db", "role": "King"}, 64, "'King' is no role"),
+    "no such role": ("target-role", {"resource": "db", "role": "King"}, 64, "'King' is not a role"),
     "role of nothing": ("target-role", {"resource": "x", "role": "Stopped"}, 105, "there is no resource 'x'"),
     "a body that is none": ("standby", "n1", 78, "'n1' where Standby belongs"),
     "a lifetime that is none": ("move", {"resource": "db", "node": "n2", "lifetime_s": "soon"}, 78, "'soon'"),

@@ -52,7 +52,7 @@ def test_the_first_cluster_is_stored_and_another_one_refused(store: Store, clust
     one, two = clusters
     check_kubernetes(store, one, "n1")
     check_kubernetes(store, one, "n2")
-    with pytest.raises(SettingsError, match=r"about another Kubernetes cluster .* name of its own .* etcdctl del"):
+    with pytest.raises(SettingsError, match=r"belong to another Kubernetes cluster .* name of its own .* etcdctl del"):
         check_kubernetes(store, two, "n1")
 
 

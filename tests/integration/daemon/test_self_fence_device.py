@@ -45,7 +45,7 @@ def test_a_driver_without_keepalive_is_fed_by_a_write(driver):
 
 @pytest.mark.parametrize(
     ("granted_s", "told"),
-    [(60, "can wait no shorter than 60 s, not 2 s"), (None, "cannot be set: Inappropriate ioctl for device")],
+    [(60, "has a minimum timeout of 60 s, not 2 s"), (None, "cannot be set: Inappropriate ioctl for device")],
 )
 def test_a_driver_that_would_come_too_late_is_disarmed_and_refused(driver, granted_s, told):
     driver.granted_s = granted_s
@@ -105,5 +105,5 @@ def test_a_guard_that_is_killed_leaves_it_armed(driver, line):
 def test_a_watchdog_that_cannot_be_used_keeps_hamgrd_from_promising(driver, tmp_path):
     driver.busy = True
     options = GuardOptions("n1", str(tmp_path), ("environment",), str(driver.path), 2, "boot-1")
-    with pytest.raises(SettingsError, match=r"self-fencing cannot begin: the watchdog .* cannot be opened: Device or"):
+    with pytest.raises(SettingsError, match=r"self-fencing cannot start: the watchdog .* cannot be opened: Device or"):
         GuardLine(options).open()

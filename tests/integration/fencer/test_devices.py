@@ -69,14 +69,14 @@ def test_what_cannot_be_run_is_told(pdu: Path, fields: dict[str, object], senten
 
 def test_an_agent_that_hangs_is_cut_short(pdu: Path) -> None:
     (pdu / "fence_testpdu").write_text("#!/bin/sh\nexec sleep 60\n")
-    with pytest.raises(DeviceError, match=r"off was not over after 0\.2 s"):
+    with pytest.raises(DeviceError, match=r"off timed out after 0\.2 s"):
         agent(device(pdu, timeout_s=0.2, nodes=("n1",))).off("n1")
 
 
 def test_the_children_of_an_agent_that_hangs_end_with_it(pdu: Path) -> None:
     """What they would do later (ssh to the device, say) would come late."""
     (pdu / "fence_testpdu").write_text(f"#!/bin/sh\nsleep 60 & echo $! > {pdu}/child; wait\n")
-    with pytest.raises(DeviceError, match=r"off was not over"):
+    with pytest.raises(DeviceError, match=r"off timed out"):
         agent(device(pdu, timeout_s=0.5, plug_param="port")).off("n1")
     child = Path(f"/proc/{(pdu / 'child').read_text().strip()}")
     wait_until(lambda: not child.exists() or "\nState:\tZ" in (child / "status").read_text())
@@ -100,7 +100,7 @@ def test_an_agent_that_does_not_describe_itself_is_not_trusted_with_one_of_sever
     """Whether it takes a plug is not known, or it is the board of one machine: off would be another one."""
     (pdu / "metadata.xml").unlink()
     for nodes in ((), ("n1", "n2")):
-        with pytest.raises(DeviceError, match="which machine it switches off for n1 is not known: its metadata"):
+        with pytest.raises(DeviceError, match="the machine it would power off for n1 is unknown: its metadata"):
             agent(device(pdu, nodes=nodes)).off("n1")
     assert {call["given"]["action"] for call in calls(pdu)} == {"metadata"}  # type: ignore[index]
     for told in ({"nodes": ("n1",)}, {"plug_param": "port"}):
@@ -139,7 +139,7 @@ def test_devices_are_monitored(world: World, pdu: Path) -> None:
 
 
 def test_metadata_that_is_none_is_refused() -> None:
-    with pytest.raises(ValueError, match="no XML"):
+    with pytest.raises(ValueError, match="not valid XML"):
         parse_metadata("usage: fence_x")
     with pytest.raises(ValueError, match="begins with <html>"):
         parse_metadata("<html/>")
@@ -162,7 +162,7 @@ def test_a_node_is_fenced_by_an_agent_end_to_end(world: World, pdu: Path) -> Non
     record = records.saved[fence_id]
     assert record.outcome is Outcome.SUCCEEDED
     assert [(proof.kind, proof.observed) for proof in record.proofs] == [
-        ("powered-off", "device pdu: switched off, and it reads back off")
+        ("powered-off", "device pdu: switched off, and the device confirms it")
     ]
     assert json.loads((pdu / "plugs.json").read_text()) == {"n1": "off"}
     assert world.pods() == []
@@ -192,7 +192,9 @@ def test_every_device_of_a_level_must_confirm(world: World, pdu: Path) -> None:
     records, fence_id = fence(world, config, level)
     record = records.saved[fence_id]
     assert record.outcome is Outcome.SUCCEEDED
-    assert record.proofs[0].observed == "device pdu: switched off, and it reads back off; device ccm: it says off"
+    assert record.proofs[0].observed == (
+        "device pdu: switched off, and the device confirms it; device ccm: it reports off"
+    )
 
 
 def test_a_device_that_is_not_configured_is_named_before_any_effect(world: World) -> None:
@@ -246,7 +248,7 @@ def test_only_what_the_node_lists_is_run(pdu: Path, tmp_path: Path) -> None:
     lists = Programs((pdu,), named=(elsewhere / "other",), parameter_files=pdu)
     for name in (str(evil), f"{pdu}/../elsewhere/fence_evil", "../elsewhere/fence_evil", "fence_evil", "sh"):
         config = device(pdu, agent=name)
-        with pytest.raises(DeviceError, match=r"is not run on this node|there is no program"):
+        with pytest.raises(DeviceError, match=r"is not allowed on this node|there is no program"):
             AgentDevice(config, lambda _source: {}, lists).monitor()
     assert not (tmp_path / "ran").exists()
     for allowed in (Programs((elsewhere,)), Programs((), named=(evil,))):
@@ -268,7 +270,7 @@ def test_parameters_are_read_from_files_below_one_directory_alone(pdu: Path, tmp
 
 
 def test_no_parameter_smuggles_in_an_order_or_a_program(world: World, pdu: Path) -> None:
-    with pytest.raises(DeviceError, match="is no name of a parameter"):
+    with pytest.raises(DeviceError, match="is not a valid parameter name"):
         agent(device(pdu, params={"ip=x\naction=off\nport": "n1"})).monitor()
     data = {"passwd_script": base64.b64encode(b"/tmp/run-me").decode()}
     world.kube.post("/api/v1/namespaces/default/secrets", {"metadata": {"name": "evil"}, "data": data})
@@ -276,7 +278,7 @@ def test_no_parameter_smuggles_in_an_order_or_a_program(world: World, pdu: Path)
         agent(device(pdu, params_from="secret/evil"), world.kube).monitor()
     data = {"login": base64.b64encode(b"-oProxyCommand=/tmp/run-me").decode()}
     world.kube.post("/api/v1/namespaces/default/secrets", {"metadata": {"name": "option"}, "data": data})
-    with pytest.raises(DeviceError, match="login has a blank, a leading -"):
+    with pytest.raises(DeviceError, match="login contains a space, a leading -"):
         agent(device(pdu, params_from="secret/option"), world.kube).monitor()
     assert not (pdu / "calls.jsonl").exists()
 

@@ -94,7 +94,7 @@ def test_a_pull_that_does_not_end_is_told_and_given_up_with_its_standby(leader: 
         leader.look("a")
     assert not leader.told()
     leader.look("a", after_s=121)
-    assert "has not got it within 120 s" in leader.told()
+    assert "has not pulled it within 120 s" in leader.told()
     assert (leader.look(), leader.told()) == ([], "")
 
 
@@ -112,7 +112,7 @@ def test_a_pull_that_outlasts_its_pod_is_told(leader: Leader) -> None:
     leader.look("a", hangs=True)
     assert not leader.told()
     leader.look("a", after_s=31, hangs=True)
-    assert f"pod {name_of(pod)} does not end" in leader.told()
+    assert f"pod {name_of(pod)} does not terminate" in leader.told()
 
 
 @pytest.mark.parametrize("ready", ["True", "Unknown"])
@@ -125,7 +125,7 @@ def test_also_without_a_standby_there_unless_the_node_is_down(leader: Leader, re
     leader.kube.delete(f"{PODS}/{name_of(pod)}", uid=uid_of(pod), grace=1)
     for after_s in (0, 31):
         leader.look(after_s=after_s, hangs=True)
-    assert ("does not end" in leader.told()) is (ready == "True")
+    assert ("does not terminate" in leader.told()) is (ready == "True")
 
 
 def test_an_image_that_somebody_has_put_there_ends_the_warning(leader: Leader) -> None:

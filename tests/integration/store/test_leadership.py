@@ -75,7 +75,7 @@ def test_the_same_token_of_another_leader_is_not_ours(store: Store) -> None:
     other = {"node": "n2", "id": "another", "since": 0.0, "lease": lease}
     store.transact(puts={"leader": Leased(other, lease)})
     assert not leadership.confirmed()
-    with pytest.raises(Deposed, match="the leader key is another's"):
+    with pytest.raises(Deposed, match="another node holds the leader key"):
         leadership.fenced_txn({"state/x": 1}, compares={"state/y": 7})
     assert leadership.token is None
 
@@ -100,7 +100,7 @@ def test_a_past_leaders_write_changes_nothing_though_nobody_has_succeeded_it(sto
     old = leading(store)
     old.fenced_txn(puts={"state/x": "old"})
     store.transact(deletes=["leader"])
-    with pytest.raises(Deposed, match="the leader key is another's"):
+    with pytest.raises(Deposed, match="another node holds the leader key"):
         old.fenced_txn(puts={"state/x": "late", "state/y": "late"})
     assert store.read("state/").values == {"state/x": "old"}
     assert not old.valid()
@@ -225,7 +225,7 @@ def test_no_write_after_the_local_deadline(store: Store) -> None:
     assert not leadership.valid()
     with pytest.raises(Deposed, match="has not renewed its leadership in time"):
         leadership.fenced_txn(puts={"state/x": 1})
-    with pytest.raises(Deposed, match="ran out after 4 s: it stood still, or was too busy"):
+    with pytest.raises(Deposed, match="ran out after 4 s: it was paused, or too busy"):
         leadership.renew()
     assert store.read("state/").values == {}
 

@@ -145,5 +145,5 @@ def test_a_leader_that_leads_no_more_is_not_waited_for(store: Store, leadership:
     ticket = requests.submit("trace", {})
     list(queue.take())
     threading.Timer(0.3, leadership.resign).start()
-    with pytest.raises(LeaderGone, match="had taken the request \\(trace\\) and leads no more"):
+    with pytest.raises(LeaderGone, match="had taken the request \\(trace\\) and is no longer the leader"):
         requests.wait(ticket, 60.0, while_led=True)

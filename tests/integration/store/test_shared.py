@@ -57,7 +57,7 @@ def test_what_nobody_can_use_does_not_count_as_nothing(store: Store) -> None:
     leadership = Leadership(store, "n1")
     leadership.campaign()
     store.transact(puts={KEY: [1]})
-    with pytest.raises(ValueError, match="no JSON object"):
+    with pytest.raises(ValueError, match="not a JSON object"):
         StoredRecord(store, leadership, KEY).read()
 
 

@@ -128,7 +128,7 @@ def test_agents_run_inside_of_what_shuts_it_in(host):
     tested = host.hamgr("fence", "test", "rack")
     assert tested.stdout == "device rack: works\n  n2: on\n", tested.stderr
     fenced = host.hamgr("fence", "n2", "--yes")
-    assert "proof: device rack: switched off, and it reads back off" in fenced.stdout, fenced.stderr
+    assert "proof: device rack: switched off, and the device confirms it" in fenced.stdout, fenced.stderr
 
 
 INSTANCE = """

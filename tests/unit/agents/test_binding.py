@@ -26,7 +26,7 @@ WAITS, AT_ONCE = storage_class("WaitForFirstConsumer"), storage_class("Immediate
 def test_the_node_is_selected_once_and_again_when_the_provisioner_gives_up() -> None:
     first = towards_bound(claim(), WAITS, "n1")
     assert first == Await(
-        "claim shop/data is Pending: provisioner ebs.csi.aws.com has not made its volume yet, for node n1",
+        "claim shop/data is Pending: provisioner ebs.csi.aws.com has not created its volume yet, for node n1",
         for_node=True,
         select=True,
     )
@@ -45,14 +45,14 @@ def test_an_immediate_class_is_merely_waited_for() -> None:
 def test_a_class_that_makes_no_volumes_is_refused_with_the_way_out(mode: str) -> None:
     needed = towards_bound(claim(), storage_class(mode, "kubernetes.io/no-provisioner"), "n1")
     assert isinstance(needed, Refuse)
-    assert "StorageClass fast makes no volumes (kubernetes.io/no-provisioner)" in needed.why
+    assert "StorageClass fast does not provision volumes (kubernetes.io/no-provisioner)" in needed.why
     assert "name a PersistentVolume in the claim's volumeName" in needed.why
 
 
 @pytest.mark.parametrize(
     ("entry", "given", "words"),
     [
-        (claim("Lost", volumeName="pv-1"), WAITS, "is Lost: its PersistentVolume pv-1 is gone"),
+        (claim("Lost", volumeName="pv-1"), WAITS, "is Lost: its PersistentVolume pv-1 no longer exists"),
     ],
 )
 def test_what_nobody_will_bind_is_refused(entry: dict[str, Any], given: dict[str, Any] | None, words: str) -> None:

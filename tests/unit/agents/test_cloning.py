@@ -82,12 +82,12 @@ def test_the_claim_is_large_enough(restored: str | None, size: str) -> None:
 @pytest.mark.parametrize(
     ("there", "told"),
     [
-        (snapshot(None), "no snapshot controller has taken it up"),
-        (snapshot({"readyToUse": False}), "its driver is at it"),
-        (snapshot({"error": {"message": "quota exceeded."}}), "quota exceeded; if that lasts"),
+        (snapshot(None), "no snapshot controller has processed it"),
+        (snapshot({"readyToUse": False}), "its driver is creating it"),
+        (snapshot({"error": {"message": "quota exceeded."}}), "quota exceeded; if that persists"),
         (snapshot(deletionTimestamp=MADE), "is still being deleted"),
-        (snapshot(labels={}), "is not of hamgr's making"),
-        (snapshot(labels={"hamgr.io/cluster": "other"}, annotations={}), "is not of hamgr's making"),
+        (snapshot(labels={}), "was not created by hamgr"),
+        (snapshot(labels={"hamgr.io/cluster": "other"}, annotations={}), "was not created by hamgr"),
     ],
 )
 def test_what_is_waited_for_is_told(there: Obj, told: str) -> None:
@@ -101,7 +101,7 @@ def test_what_is_waited_for_is_told(there: Obj, told: str) -> None:
     [
         (WANTED, snapshot(), NOW + 25 * 3600, "older than a day"),
         (replace(WANTED, snapshot_class="other"), snapshot(None), NOW, "of the class fast, not other"),
-        (WANTED, snapshot(annotations={"hamgr.io/source-uid": "earlier"}), NOW, "no instance runs on the claim"),
+        (WANTED, snapshot(annotations={"hamgr.io/source-uid": "earlier"}), NOW, "no instance runs on its source claim"),
     ],
 )
 def test_a_stale_snapshot_is_not_used(wanted: Wanted, there: Obj, now: float, told: str) -> None:
@@ -122,4 +122,4 @@ def test_no_snapshot_is_made_of_which_no_claim_could_be() -> None:
 
 def test_a_snapshot_in_the_making_outlasts_a_restart_of_its_source() -> None:
     step = towards_claim(WANTED, snapshot({"readyToUse": False}), [MASTER], NOW)
-    assert step == f"{WANTED.told} of claim data-1 is not ready: its driver is at it"
+    assert step == f"{WANTED.told} of claim data-1 is not ready: its driver is creating it"

@@ -81,7 +81,7 @@ def test_slowness_respects_the_deadline() -> None:
         return now[0]
 
     slow = ActionContext("d", "n1", {"op_sleep": "1h"}, deadline=1.0, clock=clock)
-    with pytest.raises(ActionTimeout, match="start of d takes longer than it may"):
+    with pytest.raises(ActionTimeout, match="start of d timed out"):
         DummyAgent().perform("start", slow)
 
 

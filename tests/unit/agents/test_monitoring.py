@@ -177,7 +177,7 @@ def test_a_pod_that_a_dead_kubelet_cannot_bring_back_is_given_up_at_once(world: 
     assert world.judge(pod()).rc is Ocf.OK  # clients reach it
     result = world.judge(pod(ready="False"))
     assert result.rc is Ocf.ERR_GENERIC
-    assert "its kubelet cannot change that: it does not answer the hamgrd beside it" in result.reason
+    assert "its kubelet cannot recover it: it does not answer the hamgrd beside it" in result.reason
 
 
 def test_no_time_is_given_to_a_restart_that_cannot_come(world: World) -> None:
@@ -240,7 +240,7 @@ def test_a_server_that_cannot_write_is_not_given_its_whole_grace(world: World, v
 
 
 def test_of_a_hung_disk_the_stop_is_told(world: World) -> None:
-    world.judge(pod(), Answer(broken="no write has come back", hangs=True, heard=True))
+    world.judge(pod(), Answer(broken="no write has completed", hangs=True, heard=True))
     assert world.patience.hung(world.context()) == "u1"
     world.judge(pod())
     assert world.patience.hung(world.context()) == ""

@@ -77,9 +77,9 @@ def test_a_node_crashed():
     (one,) = incidents(a_crash().events, [fence(11.02)])
     assert (one.cause, one.ordered, one.over, one.nodes) == ("node n1 fell silent", False, True, ("n1",))
     (outage,) = one.outages
-    assert (outage.resource, outage.took_s, outage.since_by) == ("database", 13.25, "n1 was last heard")
+    assert (outage.resource, outage.took_s, outage.since_by) == ("database", 13.25, "n1 last responded")
     assert one.data_certain
-    assert "the disk was given to nobody else before n1 had provably stopped writing" in one.data
+    assert "the disk was not attached elsewhere before n1 was confirmed to have stopped writing" in one.data
     kinds = " ".join(step.kind for step in one.steps)
     assert kinds == "heard leader noticed decided fence proved disk application clients ended"
     assert [(step.at_s, step.who) for step in one.steps[:2]] == [(0.0, "its kubelet's Lease"), (9.25, "")]
@@ -127,7 +127,7 @@ def test_in_maintenance_it_is_not_known_that_nothing_was_interrupted():
     log.add(11, "node", "node n1 fell silent", "warning", "n1", maintenance=True)
     (one,) = incidents(log.events, [])
     told = {title: texts[0] for title, texts in answers(one, StatusDoc("test"))}
-    assert told["outage"].startswith("not known of what was in maintenance")
+    assert told["outage"].startswith("not known for resources in maintenance")
     assert (told["data"], outage_in_short(one)) == ("Nothing was moved.", "not known")
 
 
@@ -156,7 +156,7 @@ def test_without_a_sign_of_life_it_counts_from_when_it_was_noticed():
     log = a_crash()
     events = [(n, Event(e.at, e.code, e.text, e.level, e.node)) if e.code == "node" else (n, e) for n, e in log.events]
     (one,) = incidents(events, [])
-    assert (one.outages[0].took_s, one.outages[0].since_by) == (2.5, "n1 was noticed to be lost")
+    assert (one.outages[0].took_s, one.outages[0].since_by) == (2.5, "n1 was detected as lost")
 
 
 def test_a_container_died():
@@ -171,7 +171,7 @@ def test_a_container_died():
     (one,) = incidents(log.events, [])
     assert (one.cause, one.ordered) == ("monitor of mariadb on n1 failed: its container has ended", False)
     assert (one.outages[0].took_s, one.outages[0].since_by) == (6.0, "mariadb was last seen to run")
-    assert "the old instance had ended before the next one began" in one.data
+    assert "the old instance had stopped before the next one started" in one.data
 
 
 @pytest.mark.parametrize(("known", "told"), [({"before_at": NOON + 4}, "3.5 s at most"), ({}, "2.5 s or more")])
@@ -192,10 +192,10 @@ def test_what_is_not_over_says_so():
     log.decide(11, "node n1 is lost", "move", "n1", "n3")
     (one,) = incidents(log.events, [fence(11, "pending")])
     assert (one.over, one.data_certain, one.outages[0].took_s) == (False, False, None)
-    assert "nothing has proved that n1 cannot write any more" in one.data
+    assert "n1 is not confirmed to have stopped writing" in one.data
     text = render_incident(one, StatusDoc("shop"), UTC)
     assert "when    2026-12-18 12:00:00.000, NOT over" in text
-    assert "database is DOWN since 12:00:00.000, when n1 was last heard" in text
+    assert "database is DOWN since 12:00:00.000, when n1 last responded" in text
 
 
 def test_an_order_is_told_as_one():
@@ -211,6 +211,8 @@ def test_an_order_is_told_as_one():
     assert (one.ordered, one.cause) == (True, "ann@desk requested: standby node=n1 on=true")
     assert (one.outages[0].took_s, one.outages[0].since_by) == (3.5, "clients was told to stop")
     assert one.steps[0].kind == "ordered"
+    assert "0  requested  " in render_incident(one, StatusDoc("shop"), UTC)
+    assert "<td>requested</td>" in page([one], StatusDoc("shop"), UTC)
 
 
 def test_what_was_stopped_on_purpose_is_no_outage_that_lasts():
@@ -293,8 +295,8 @@ def test_a_set_is_down_from_the_loss_of_its_master_until_a_promotion_whatever_it
     log.add(13, "refused", "the disk of db:0 is awaited", "warning", "n2", "db:1")
     log.ended(13)
     (one,) = incidents(log.events, [fence(11)])
-    assert told_outage(one.outages[0], UTC) == "db-set is DOWN since 12:00:09.000, when n1 was last heard"
-    assert (one.data, one.steps[-1].kind) == ("Not known yet: nothing of db-set is promoted.", "refused")
+    assert told_outage(one.outages[0], UTC) == "db-set is DOWN since 12:00:09.000, when n1 last responded"
+    assert (one.data, one.steps[-1].kind) == ("Not known yet: no instance of db-set is promoted.", "refused")
     of_set(log, 600, "db:0", "promote", "n3", "n3", next_role="Promoted")
     promoted(log, 601, "db:0", "n3", "db:0 goes on", has_all=True)
     (one,) = incidents(log.events, [fence(11)])
@@ -438,7 +440,7 @@ def test_what_is_next_is_about_this_one():
     (one,) = incidents(a_crash().events, [fence(11.02)])
     here, other = Finding("x", "bring n1 back", node="n1"), Finding("y", "n2 is ill", node="n2")
     assert what_next(one, StatusDoc("s", findings=(other, here))) == ["bring n1 back"]
-    assert what_next(one, StatusDoc("s", findings=(other,)))[0].startswith("nothing about this one")
+    assert what_next(one, StatusDoc("s", findings=(other,)))[0].startswith("nothing for this incident")
     assert what_next(one, StatusDoc("s"))[0].startswith("nothing: all")
 
 

@@ -40,12 +40,12 @@ def test_the_leader_has_a_handler_for_each_request(kind: str) -> None:
     ("kind", "version", "body", "complaint"),
     [
         ("dance", 1, {}, "does not know the request 'dance'"),
-        ("standby", VERSION + 1, {"node": "n1", "on": True}, f"is of version {VERSION + 1} of hamgr's interface"),
+        ("standby", VERSION + 1, {"node": "n1", "on": True}, f"uses version {VERSION + 1} of hamgr's interface"),
         ("fence", 1, {"target": "n1", "gently": True}, "there is no 'gently' in Fence"),
         ("fence", 1, {}, "Fence lacks 'target'"),
-        ("fence", 1, {"target": 3}, "Fence.target is 3, where str belongs"),
-        ("standby", 1, {"node": "n1", "on": "no"}, "Standby.on is 'no', where bool belongs"),
-        ("fence", 1, ["n1"], "['n1'] where Fence belongs"),
+        ("fence", 1, {"target": 3}, "Fence.target is 3, where str is expected"),
+        ("standby", 1, {"node": "n1", "on": "no"}, "Standby.on is 'no', where bool is expected"),
+        ("fence", 1, ["n1"], "['n1'] where Fence is expected"),
     ],
 )
 def test_what_a_leader_does_not_understand_it_refuses(kind: str, version: int, body: object, complaint: str) -> None:
@@ -59,7 +59,7 @@ def test_what_is_not_understood_has_no_effect() -> None:
     world = World.at_rest()
     handlers = RequestHandlers(world.parts, world.leader, None, None)
     order = Queued("1", "standby", {"node": "n1", "on": True}, "root@n2", 0.0, VERSION + 1)
-    with pytest.raises(Exception, match="bring hamgrd up to date"):
+    with pytest.raises(Exception, match="upgrade hamgrd"):
         handlers.carry_out(order)
     assert world.transitions.idle
     assert world.cluster.node_attributes("n1").get("standby") is None

@@ -20,16 +20,16 @@ def test_agents_are_names_of_fence_agents_or_absolute(agent):
 
 @pytest.mark.parametrize("agent", ["sh", "reboot", "../fence_x", "fence_x/../../bin/sh", "fence_", "''"])
 def test_other_programs_are_refused(agent):
-    with pytest.raises(ConfigError, match="is no fence agent: write fence_NAME"):
+    with pytest.raises(ConfigError, match="is not a fence agent: write fence_NAME"):
         read(f"agent: {agent}")
 
 
 @pytest.mark.parametrize(
     ("params", "complaint"),
     [
-        ('{"ip\\naction": x}', "is no name of a parameter"),
-        ("{action: off}", "'action' is hamgr's to say"),
-        ("{option: off}", "'option' is hamgr's to say"),
+        ('{"ip\\naction": x}', "is not a valid parameter name"),
+        ("{action: off}", "'action' is set by hamgr"),
+        ("{option: off}", "'option' is set by hamgr"),
         ("{passwd_script: /tmp/x}", "'passwd_script' names what the agent runs or writes as root"),
         ("{ssh_options: -oProxyCommand=id}", "'ssh_options' names what the agent runs or writes as root"),
         ("{ipmitool_path: /tmp/x}", "'ipmitool_path' names what the agent runs or writes as root"),
@@ -38,9 +38,12 @@ def test_other_programs_are_refused(agent):
         ("{runonfail: /tmp/x}", "'runonfail' names what the agent runs or writes as root"),
         ("{openrc: /tmp/x}", "'openrc' names what the agent runs or writes as root"),
         ("{pcmk_host_argument: password_script}", "'password_script' does not tell an agent which machine"),
-        ("{pcmk_host_map: 'n1:vm|reboot'}", "pcmk_host_map: 'vm.reboot' has a blank, a leading - or a character"),
-        ("{username: -oProxyCommand=/tmp/x}", "'username' has a blank, a leading - or a character"),
-        ("{ipport: 22 -F /tmp/x}", "'ipport' has a blank, a leading - or a character"),
+        (
+            "{pcmk_host_map: 'n1:vm|reboot'}",
+            ("pcmk_host_map: 'vm.reboot' contains a space, a leading - or a shell metacharacter"),
+        ),
+        ("{username: -oProxyCommand=/tmp/x}", "'username' contains a space, a leading - or a shell metacharacter"),
+        ("{ipport: 22 -F /tmp/x}", "'ipport' contains a space, a leading - or a shell metacharacter"),
     ],
 )
 def test_parameters_that_would_make_their_writer_root_are_refused(params, complaint):
@@ -55,7 +58,9 @@ def test_what_only_says_where_the_device_is_may_be_said(name):
 
 def test_a_password_in_the_file_is_a_warning():
     (told,) = open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9, passwd: x, snmp_priv_passwd: y}").fencing)
-    assert told.startswith("fence device d: passwd, snmp_priv_passwd in the cluster file can be read by all")
+    assert told.startswith(
+        "fence device d: passwd, snmp_priv_passwd in the cluster file is visible to everyone who can read that file"
+    )
     assert open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9}, params-from: secret/d").fencing) == []
 
 

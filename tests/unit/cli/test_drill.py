@@ -22,7 +22,7 @@ def test_the_outage_is_the_longest_time_between_two_good_answers_less_the_usual_
     assert (away.away_s, away.asked, away.unanswered, away.before, away.after) == (3.0, 24, 2, "n1", "n2")
     table = render_drill("container", "container db-n1 on n1", [away], 4.0)
     assert table.splitlines()[1].split() == ["db", "container", "3.00", "s", "24", "2", "n1", "n2"]
-    assert in_short("pod db-n1", [away], 4.0) == "pod db-n1; db away for 3.00 s; recovered after 4.0 s"
+    assert in_short("pod db-n1", [away], 4.0) == "pod db-n1; db down for 3.00 s; recovered after 4.0 s"
 
 
 def test_a_slow_answer_before_the_fault_is_none_of_it() -> None:

@@ -13,7 +13,7 @@ def told(*changes: dict[str, str]) -> str:
 
 def test_a_group_that_gets_a_new_member_is_one_line() -> None:
     new, old = {"action": "start", "dest": "n1"}, {"action": "restart", "source": "n1", "dest": "n1"}
-    assert told(new, old) == "  db restarts on n1, away for about 7 s"
+    assert told(new, old) == "  db restarts on n1, down for about 7 s"
 
 
 def test_what_is_stopped_for_good_is_not_away_for_a_while() -> None:
@@ -21,5 +21,5 @@ def test_what_is_stopped_for_good_is_not_away_for_a_while() -> None:
 
 
 def test_a_move_takes_longer_where_no_standby_is_warm() -> None:
-    assert told({"action": "move", "source": "n1", "dest": "n2"}).endswith("away for about 7 s")
+    assert told({"action": "move", "source": "n1", "dest": "n2"}).endswith("down for about 7 s")
     assert "once a parked pod is ready there (up to 10 s" in told({"action": "move", "source": "n1", "dest": "n3"})

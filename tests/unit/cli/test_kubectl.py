@@ -30,7 +30,7 @@ def test_kubectls_options_may_stand_anywhere():
     given, rest = kubectl.parted(["--context=prod", "status", "-n", "ha", "--full", "--cluster", "shop"])
     assert given == {"context": "prod", "namespace": "ha", "cluster": "shop"}
     assert rest == ["status", "--full"]
-    with pytest.raises(ValueError, match="--context wants a value"):
+    with pytest.raises(ValueError, match="--context needs a value"):
         kubectl.parted(["status", "--context"])
 
 

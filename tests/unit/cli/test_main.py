@@ -50,22 +50,22 @@ def test_every_verb_can_be_loaded_and_says_what_it_does(verb, capsys):
         (
             ["fence", "n1"],
             64,
-            "Fence n1? Whatever runs there is cut off from its volumes (--dry-run shows how). Say --yes",
+            "Fence n1? Whatever runs there is cut off from its volumes (--dry-run shows how). Pass --yes",
         ),
         (["fence", "n1", "n2"], 64, "Got unexpected extra argument (n2)"),
-        (["fence", "--confirm", "n1"], 64, "Is n1 off? If not, two writers will destroy data. Say --yes"),
+        (["fence", "--confirm", "n1"], 64, "Is n1 off? If not, two writers will destroy data. Pass --yes"),
         (["fence", "--confirm", "--dry-run", "n1"], 64, "--dry-run does nothing, --confirm records your confirmation"),
         (["fence", "--confirm", "--level", "volume", "n1"], 64, "--confirm is level manual: leave --level out"),
-        (["fence", "--reason", "x", "n1"], 64, "--reason is recorded with --confirm, and with nothing else"),
+        (["fence", "--reason", "x", "n1"], 64, "--reason applies only to --confirm"),
         (["fence", "--timeout", "nan", "n1"], 64, "'nan' is not a number of seconds"),
         (["fence", "--timeout", "inf", "n1"], 64, "'inf' is not a number of seconds from 1 to 31536000"),
         (["fence", "--timeout", "x", "n1"], 64, "'x' is not a number of seconds"),
         (["fence", "--timeout", "0", "n1"], 64, "'0' is not a number of seconds from 1"),
         (["status", "--watch", "--interval", "nan"], 64, "'nan' is not a number of seconds"),
-        (["status", "--watch", "-s"], 64, "--simple and --watch show the cluster in different ways: choose one"),
-        (["status", "--watch", "--output", "json"], 64, "--watch and --output json show the cluster in"),
+        (["status", "--watch", "-s"], 64, "--simple and --watch cannot be combined: choose one"),
+        (["status", "--watch", "--output", "json"], 64, "--watch and --output json cannot be combined"),
         (["move", "db", "n1", "--lifetime", "soon"], 64, "'--lifetime': 'soon' is not a duration"),
-        (["ban", "db", "n1", "--lifetime", "0s"], 64, "'--lifetime': '0s' would be over at once"),
+        (["ban", "db", "n1", "--lifetime", "0s"], 64, "'--lifetime': '0s' would expire immediately"),
         (["import", "gone.xml"], 66, "the CIB gone.xml cannot be read: No such file"),
         (["simulate", "--why", "db", "gone.xml"], 66, "cannot read gone.xml: No such file"),
     ],
@@ -107,7 +107,7 @@ def test_a_settings_file_that_may_not_be_read_says_who_may(capsys, tmp_path, mon
     (tmp_path / "secret.yaml").touch()
     monkeypatch.setattr(Path, "read_text", refuse)
     assert main(["--config", "secret.yaml", "status"]) == 66
-    assert "secret.yaml cannot be read: Permission denied; ask as a user who may read it" in capsys.readouterr().err
+    assert "secret.yaml cannot be read: Permission denied; run as a user who may read it" in capsys.readouterr().err
 
 
 def test_hamgrd_exits_as_documented_on_a_wrong_command_line(capsys):

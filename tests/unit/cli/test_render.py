@@ -259,12 +259,12 @@ def test_a_failure_that_a_later_success_has_settled_is_history():
 
 def test_who_asked_for_a_fence_is_told_once():
     asked = fence(1, requested_by="root@x", reason="asked for by root@x")
-    by_itself = fence(2, requested_by="n1", reason="the scheduler asked for it: node is unclean")
-    for_another = fence(3, requested_by="n3", reason="the scheduler asked for it: node is unclean")
+    by_itself = fence(2, requested_by="n1", reason="the scheduler requested it: node is unclean")
+    for_another = fence(3, requested_by="n3", reason="the scheduler requested it: node is unclean")
     text = render_status(replace(DOC, fencing=(asked, by_itself, for_another)), full=True)
     assert "      n1 (token 17): asked for by root@x\n" in text
-    assert "      n1 (token 17): the scheduler asked for it: node is unclean\n" in text
-    assert "      n1 (token 17) for n3: the scheduler asked for it: node is unclean\n" in text
+    assert "      n1 (token 17): the scheduler requested it: node is unclean\n" in text
+    assert "      n1 (token 17) for n3: the scheduler requested it: node is unclean\n" in text
 
 
 def test_what_was_on_a_lost_node_is_not_shown_as_if_it_ran_there():

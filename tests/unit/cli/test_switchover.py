@@ -50,7 +50,7 @@ def test_the_wait_ends_with_the_refusal_that_has_undone_this_order(monkeypatch: 
     monkeypatch.setattr(switching, "_events", lambda *_: [(0.0, old), (1.0, new)])
     monkeypatch.setattr(switching, "last_status", lambda _: status("", ""))
     store: Any = None
-    with pytest.raises(CommandError, match="all is as it was: new reason"):
+    with pytest.raises(CommandError, match="and the roles are unchanged: new reason"):
         switching._promoted(store, Switched("db:1", "n1", "db:0"), float("inf"), status("", ""), [old])
 
 

@@ -94,7 +94,7 @@ def test_company_wanted_and_unwanted() -> None:
     apart = Case("", primitive("A") + primitive("B"), set(), with_("c", "B", "A", "-INFINITY"))
     assert "-INFINITY it must not be where A is (constraint c)" in why("B", apart)
     rather = Case("", primitive("A") + primitive("B"), set(), with_("c", "B", "A", "7"))
-    assert "+7 it would rather be with A (constraint c)" in why("B", rather)
+    assert "+7 it prefers to be with A (constraint c)" in why("B", rather)
     alone = Case("", primitive("A", "target-role=Stopped") + primitive("B"), set(), with_("c", "B", "A"))
     told = why("B", alone)
     assert told[0] == "B is stopped and stays stopped."
@@ -105,7 +105,7 @@ def test_a_dependents_wish_counts_for_what_it_goes_with() -> None:
     case = Case("", primitive("A") + primitive("B"), set(), with_("c", "B", "A") + located("l", "B", "n3", "10"))
     told = why("A", case)
     assert "* n3: score 10, chosen" in told
-    assert "+10 B, which goes with it, would rather be there (constraint c)" in told
+    assert "+10 B prefers that node (constraint c)" in told
 
 
 def test_a_group_is_explained_member_by_member() -> None:
@@ -147,13 +147,13 @@ def test_clones_and_promotion() -> None:
         ),
         (
             Case("", primitive("A", "is-managed=false target-role=Stopped"), set(), active={"A": "n1"}),
-            "A is Started on n1 and stays so.",
-            "* It is not managed (is-managed=false): it is left as it is.",
+            "A is Started on n1 and stays there.",
+            "* It is not managed (is-managed=false): hamgr does not start or stop it.",
         ),
         (
             Case("", primitive("A"), set(), options={"maintenance-mode": "true"}),
             "A is stopped and stays stopped.",
-            "* The cluster is in maintenance mode: it is left as it is.",
+            "* The cluster is in maintenance mode: hamgr does not start or stop it.",
         ),
         (
             Case("", primitive("A"), set(), options={"stop-all-resources": "true"}, active={"A": "n1"}),
@@ -178,8 +178,8 @@ def test_clones_and_promotion() -> None:
                 active={"A": "n1"},
                 ops=(("n1", "A", "stop", 0, 1),),
             ),
-            "A is Started on n1 and stays so.",
-            "* It is blocked: nothing is done about it until a person has looked (then: hamgr cleanup).",
+            "A is Started on n1 and stays there.",
+            "* It is blocked: fix the cause of its failure, then run hamgr cleanup.",
         ),
         (
             Case("", primitive("A"), set(), '<rsc_ticket id="t" rsc="A" ticket="T" loss-policy="stop"/>'),
@@ -194,8 +194,8 @@ def test_clones_and_promotion() -> None:
         ),
         (
             Case("", primitive("A", "multiple-active=block"), set(), active={"A": "n1,n3"}),
-            "A is Started on n1 and n3 and stays so.",
-            "* It is active on more than one node; multiple-active=block says what becomes of that.",
+            "A is Started on n1 and n3 and stays there.",
+            "* It is active on more than one node; multiple-active=block determines the recovery.",
         ),
     ],
 )

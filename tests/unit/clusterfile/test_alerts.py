@@ -39,18 +39,21 @@ def test_an_alert_with_all_that_it_can_say() -> None:
 @pytest.mark.parametrize(
     ("entry", "complaint"),
     [
-        ("{id: a}", "alerts[0]: say either path (a program) or webhook (a URL)"),
-        ("{id: a, path: x, webhook: 'http://y'}", "say either path (a program) or webhook (a URL)"),
-        ("{id: a, path: sub/x}", "alerts[0].path: 'sub/x' is no program"),
+        ("{id: a}", "alerts[0]: give either path (a program) or webhook (a URL)"),
+        ("{id: a, path: x, webhook: 'http://y'}", "give either path (a program) or webhook (a URL)"),
+        ("{id: a, path: sub/x}", "alerts[0].path: 'sub/x' is not a program"),
         ("{id: a, webhook: example.com}", "alerts[0].webhook: write https://HOST/..."),
         ("{id: a, path: x, select: [node]}", "did you mean 'nodes'?"),
         (
             "{id: a, path: x, meta: {time-out: 3s}}",
             "there is no meta-attribute of alerts of that name (did you mean 'timeout'",
         ),
-        ("{id: a, path: x, params: {LD_PRELOAD: /tmp/x}}", "alerts[0].params.LD_PRELOAD: 'LD_PRELOAD' is no parameter"),
-        ("{id: a, path: x, params: {BASH_ENV: /tmp/x}}", "'BASH_ENV' is no parameter"),
-        (f"{{id: a, path: x, recipients: {list(range(33))}}}", "these are 33 recipients, and 32 can be told at once"),
+        (
+            "{id: a, path: x, params: {LD_PRELOAD: /tmp/x}}",
+            ("alerts[0].params.LD_PRELOAD: 'LD_PRELOAD' is not a valid alert parameter"),
+        ),
+        ("{id: a, path: x, params: {BASH_ENV: /tmp/x}}", "'BASH_ENV' is not a valid alert parameter"),
+        (f"{{id: a, path: x, recipients: {list(range(33))}}}", "there are 33 recipients, and the limit is 32"),
         ("{id: a, path: x}\n  - {id: a, path: y}", "'a' is taken already, in line 4"),
     ],
 )

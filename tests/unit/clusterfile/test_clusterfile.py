@@ -266,12 +266,12 @@ MISTAKES = [
     ("cluster: C!\nnodes: [n1]\n", "shop.yaml:1:10: cluster: 'C!' must be lower-case letters"),
     (
         "cluster: c\nnodes: n1\n",
-        "shop.yaml:2:8: nodes: a list belongs here, each entry with a dash before it, not 'n1'",
+        "shop.yaml:2:8: nodes: expected a list, with a dash before each entry, not 'n1'",
     ),
     ("cluster: c\nnodes: [n1, n1]\n", "shop.yaml:2:13: nodes[1]: 'n1' is taken already, in line 2"),
     (
         "cluster: c\nnodes: [{name: n1, standby: perhaps}]\n",
-        "nodes[0].standby: true or false belongs here, not 'perhaps'",
+        "nodes[0].standby: expected true or false, not 'perhaps'",
     ),
     (
         "cluster: c\nnodes: [{name: n1, utilization: {memory: 16G}}]\n",
@@ -293,21 +293,21 @@ MISTAKES = [
     (HEAD + "options: {stonith-enabled: maybe}\n", "'maybe' is neither true nor false"),
     (
         HEAD + "resources: [{id: disk, agent: volume, params: {claim: x}, operations: {stop: {timeout: 0}}}]\n",
-        "operations.stop.timeout: '0' is no time at all",
+        "operations.stop.timeout: '0' is zero",
     ),
-    (HEAD + "fencing: {levels: [{level: volume, timeout: 0s}]}\n", "levels[0].timeout: '0s' is no time at all"),
-    (HEAD + "options: {stonith-timeout: 0}\n", "options.stonith-timeout: '0' is no time at all"),
+    (HEAD + "fencing: {levels: [{level: volume, timeout: 0s}]}\n", "levels[0].timeout: '0s' is zero"),
+    (HEAD + "options: {stonith-timeout: 0}\n", "options.stonith-timeout: '0' is zero"),
     (HEAD + "fencing: {levels: []}\n", "shop.yaml:3:19: fencing.levels: at least one entry is needed"),
     (HEAD + "fencing: {levels: [volum]}\n", "fencing.levels[0]: there is no fencing level or device 'volum'"),
     (HEAD + "fencing: {levels: [[pdu]]}\n", "fencing.levels[0][0]: there is no fencing device 'pdu'"),
     (HEAD + "fencing: {topology: [{levels: [volume]}]}\n", "name exactly one of node, pattern"),
     (HEAD + "fencing: {topology: [{pattern: 'n[[:digit:]]', levels: [volume]}]}\n", "such as [[:digit:]]: write [0-9]"),
-    (HEAD + "fencing: {topology: [{pattern: '[', levels: [volume]}]}\n", "'[' is no regular expression"),
+    (HEAD + "fencing: {topology: [{pattern: '[', levels: [volume]}]}\n", "'[' is not a regular expression"),
     (
         HEAD + "fencing: {devices: [{id: d, agent: fence_x, params-from: vault}]}\n",
         "params-from: 'vault': write secret/NAME or file:/PATH",
     ),
-    (HEAD + "resources: [foo]\n", "resources[0]: a mapping belongs here: a primitive (id, agent), a group, a clone"),
+    (HEAD + "resources: [foo]\n", "resources[0]: expected a mapping: a primitive (id, agent), a group, a clone"),
     (HEAD + "resources: [{id: disk}]\n", "resources[0]: the key 'agent' is missing"),
     (HEAD + "resources: [{id: disk, agent: volum}]\n", "there is no agent 'volum' (did you mean 'volume'?)"),
     (HEAD + "resources: [{id: disk, agent: 'ocf:x'}]\n", "resources[0].agent: 'ocf:x': write NAME, ocf:PROVIDER:NAME"),
@@ -330,7 +330,7 @@ MISTAKES = [
     ),
     (
         HEAD + "resources: [{id: db, agent: mariadb, params: {template: word}}]\n",
-        "resources[0].params.template: a mapping belongs here, not text",
+        "resources[0].params.template: expected a mapping, not text",
     ),
     (
         HEAD + "resources: [{id: db, agent: mariadb, params: {template_from: d/x, port: http}}]\n",
@@ -360,7 +360,7 @@ MISTAKES = [
     ),
     (HEAD + "resources:\n" + DISK + DISK, "shop.yaml:5:10: resources[1].id: 'disk' is taken already, in line 4"),
     (HEAD + "resources: [{group: g, members: []}]\n", "resources[0].members: at least one entry is needed"),
-    (HEAD + "resources: [{clone: c, of: x}]\n", "a primitive or a group belongs here"),
+    (HEAD + "resources: [{clone: c, of: x}]\n", "expected a primitive or a group"),
     (
         HEAD + "constraints: [{location: {resource: nobody, node: n1, score: 1}}]\n",
         "constraints[0].location.resource: there is no resource or tag 'nobody' in this file",
@@ -373,7 +373,7 @@ MISTAKES = [
         HEAD + "resources:\n" + DISK + "constraints: [{location: {resource: disk, node: n1}}]\n",
         "a node needs a score (50, INFINITY, -INFINITY)",
     ),
-    (HEAD + "resources:\n" + DISK + "constraints: [{location: {resource: disk}}]\n", "say where: a node with a score"),
+    (HEAD + "resources:\n" + DISK + "constraints: [{location: {resource: disk}}]\n", "give a node with a score"),
     (
         HEAD + "resources:\n" + DISK + "constraints: [{location: {resource: disk, node: n1, score: lots}}]\n",
         "location.score: 'lots' is not a score: write a whole number, INFINITY or -INFINITY",

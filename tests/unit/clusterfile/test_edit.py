@@ -79,7 +79,7 @@ def test_the_group_itself_can_have_meta_attributes():
 @pytest.mark.parametrize(
     ("name", "path", "value", "why"),
     [("x", ["params", "a"], "1", "no entry 'x'"), ("db", ["params", "a"], "", "no a to remove"),
-     ("db", ["params"], "7", "no single value")],
+     ("db", ["params"], "7", "not a single value")],
 )  # fmt: skip
 def test_what_has_no_place_is_refused(name, path, value, why):
     with pytest.raises(NoPlace, match=why):

@@ -55,7 +55,7 @@ def test_meaning(text, expressions, boolean_op):
     [
         ("", "empty"),
         ("a eq 1 and b eq 2 or c eq 3", "use parentheses"),
-        ("a foo 1", "'foo' after 'a' is no comparison"),
+        ("a foo 1", "'foo' after 'a' is not a comparison"),
         ("(a eq 1", "not closed"),
         ("a eq 'b", "is not closed"),
         ("a eq", "ends where a value should follow"),
@@ -64,10 +64,10 @@ def test_meaning(text, expressions, boolean_op):
         ("date around 2026-01-01", "'date around' is unknown"),
         ("date in_range to duration weeks=1", "needs a start"),
         ("date-spec", "a unit should follow"),
-        ("date-spec fortnights=1", "'fortnights' is no unit"),
+        ("date-spec fortnights=1", "'fortnights' is not a unit"),
         ("date-spec hours=late", "the value must look like"),
-        ("date-spec hours=22-6", "'hours=22-6' never holds: hours go from 0 to 23"),
-        ("date-spec weekdays=0", "'weekdays=0' never holds: weekdays go from 1 to 7"),
+        ("date-spec hours=22-6", "'hours=22-6' never matches: hours go from 0 to 23"),
+        ("date-spec weekdays=0", "'weekdays=0' never matches: weekdays go from 1 to 7"),
         ("(" * 30 + "a eq 1" + ")" * 30, "nested more than 20"),
     ],
 )

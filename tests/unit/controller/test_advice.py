@@ -46,7 +46,7 @@ def test_a_fence_that_goes_on_trying_in_vain_is_one_that_has_failed_so_far():
 def test_nor_to_one_whose_proof_is_there():
     assert told(fences=(replace(FAILED, id="f2", outcome="succeeded"), FAILED)) == UNDER_WAY
     proved = replace(FAILED, id="f2", outcome="pending", proof="root@x confirmed it")
-    assert told(fences=(proved, FAILED)).startswith("node n2 is proved gone and its disks are being released")
+    assert told(fences=(proved, FAILED)).startswith("node n2 is fenced and its disks are being released")
 
 
 def test_nor_to_one_that_is_there_and_has_to_be_fenced():

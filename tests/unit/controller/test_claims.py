@@ -103,7 +103,7 @@ def test_a_claim_that_may_have_many_writers_is_one_that_all_of_them_say_they_sha
     both = [sharing(name, ", shared_claims: 'logs, data'") for name in ("a", "b")]
     assert (refused(load("\n".join(both)))) == []
     (told,) = refused(load("\n".join([both[0], sharing("b")])))
-    assert told.endswith("say `shared_claims: data` (b)")
+    assert told.endswith("set `shared_claims: data` (b)")
     disk = "- {id: disk, agent: volume, params: {claim: data}}"
     (told,) = refused(load("\n".join([*both, disk])))
     assert "the disk of a volume resource" in told, "whatever they say"
@@ -117,7 +117,7 @@ def test_a_disk_after_its_pod_is_refused() -> None:
     right, wrong = (load(f"- {{group: g, members: [{members}]}}") for members in (f"{DISK}, {POD}", f"{POD}, {DISK}"))
     assert refused_disks(right.to_cib(), right.agents) == list(loose_disks(right.to_cib(), right.agents)) == []
     (told,) = refused_disks(wrong.to_cib(), wrong.agents)
-    assert told.startswith("disk stands after db in their group")
+    assert told.startswith("disk is listed after db in their group")
 
 
 @pytest.mark.parametrize("order", ["", "{order: {first: disk, then: db}}, "])

@@ -87,7 +87,7 @@ def test_nothing_is_lost_while_etcd_does_not_answer(etcd: ModelEtcd, cluster_sta
 
 
 def test_a_deposed_leader_hears_of_it(etcd: ModelEtcd, cluster_state: ClusterState) -> None:
-    etcd.trouble = Deposed("the leader key is another's")
+    etcd.trouble = Deposed("another node holds the leader key")
     cluster_state.update("n1", history.member_up)
     with pytest.raises(Deposed):
         cluster_state.flush()

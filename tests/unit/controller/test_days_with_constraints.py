@@ -213,7 +213,7 @@ def untruths(day: SetDay, undo: dict[str, object]) -> list[str]:
     """Of the status at a rest."""
     findings, master = Desk(day).look().findings, day.masters()
     found = [each.text for each in findings if any(excuse in each.text for excuse in EXCUSES)]
-    found += [each.text for each in findings if master and each.text.startswith("nothing of a is promoted")]
+    found += [each.text for each in findings if master and each.text.startswith("no instance of a is promoted")]
     is_watched = not any(key.startswith("alone n") for key in undo)  # else only a watch of pods tells
     if (
         is_watched

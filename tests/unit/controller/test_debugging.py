@@ -67,13 +67,13 @@ def test_a_stop_and_a_start_by_hand_are_on_record_like_any_other() -> None:
 @pytest.mark.parametrize(
     ("task", "resource", "there", "why"),
     [
-        ("start", "db", False, r"start of db on n\d is not safe by itself: first comes .*stop db on"),
+        ("start", "db", False, r"start of db on n\d is not safe by itself: it must follow .*stop db on"),
         ("start", "db", True, r"there is nothing to start on n\d: db runs on"),
-        ("stop", "disk", True, r"stop of disk on n\d is not safe by itself: first comes stop db on"),
+        ("stop", "disk", True, r"stop of disk on n\d is not safe by itself: it must follow stop db on"),
         ("stop", "db", False, "there is nothing to stop on"),
         ("promote", "db", True, "the cluster would not promote db"),
         ("start", "database", True, "database consists of several resources: name db or disk"),
-        ("notify", "db", True, "there is no action 'notify' to carry out by hand"),
+        ("notify", "db", True, "cannot run action 'notify' manually"),
     ],
 )
 def test_what_is_not_safe_or_senseless_is_refused(task: str, resource: str, there: bool, why: str) -> None:

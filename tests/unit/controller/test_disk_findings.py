@@ -58,7 +58,9 @@ def test_a_foreign_pod_on_our_claim_is_a_warning_by_daylight() -> None:
     pods = [ours, pod("backup"), pod("waits", node=""), pod("done", phase="Succeeded"), pod("other", claim="logs")]
     (found,) = foreign_users(pods, [DATA], "c")
     assert (found.code, found.severity, found.node) == ("foreign-user", WARNING, "n1")
-    assert found.text.startswith("pod default/backup on n1 uses claim default/data and is not hamgr's: it is a")
+    assert found.text.startswith(
+        "pod default/backup on n1 uses claim default/data and is not managed by hamgr: it is a"
+    )
 
 
 def test_the_clusters_label_alone_hides_no_pod() -> None:
@@ -133,7 +135,9 @@ def test_a_volume_that_allows_more_writers_than_its_claim_is_named(asked: str, m
 
 def test_the_reclaim_policy_that_deletes_is_named() -> None:
     (found,) = reclaim_policies({DATA: (pvc(), pv())})
-    assert found.text.startswith("PersistentVolume pv-1 has reclaim policy Delete: the data of claim default/data go")
+    assert found.text.startswith(
+        "PersistentVolume pv-1 has reclaim policy Delete: the data of claim default/data is deleted"
+    )
     assert list(reclaim_policies({DATA: (pvc(), pv(policy="Retain"))})) == []
     (many,) = reclaim_policies({("default", f"data-{number}"): (pvc(), pv()) for number in range(50)})
     assert many.text.startswith("50 PersistentVolumes have reclaim policy Delete")
@@ -252,7 +256,7 @@ def test_of_two_resources_whose_templates_really_name_one_disk_one_is_not_starte
     assert (shared.claim, shared.first, shared.others, shared.both) == (CLAIM, first, others, False)
     (found,) = shared_disk_findings([shared])
     assert (found.severity, found.resource) == (WARNING, others[0])
-    assert f"{others[0]} is not started beside {first}" in found.text
+    assert f"{others[0]} cannot start alongside {first}" in found.text
 
 
 def test_two_that_run_are_critical() -> None:

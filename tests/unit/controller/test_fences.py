@@ -322,7 +322,7 @@ def test_they_do_not_push_out_how_often_a_node_was_switched_off_lately() -> None
 # --- devices -------------------------------------------------------------------------------------------------------
 
 PDU = "fencing: {devices: [{id: pdu, agent: fence_x}, {id: bad, agent: fence_x, params: {pcmk_host_map: n1}}]}"
-DARK = "it is dark (`hamgr fence test pdu` asks it again)"
+DARK = "it is dark (`hamgr fence test pdu` tests it again)"
 WRONG = "fence device bad: pcmk_host_map has 'n1': write NODE:PLUG;NODE:PLUG"
 
 

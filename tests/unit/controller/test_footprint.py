@@ -44,7 +44,10 @@ def test_fence_covers_declared_pods_and_claims_even_after_their_agents_are_gone(
 def test_addresses_and_processes_need_a_level_that_ends_them(footprint):
     specs = Registry({"local": make_agent(footprint)}).specs()
     text = FILE + "  - {id: vip, agent: local, params: {what: 192.0.2.1}}\n"
-    assert "level volume does not end" in find_unrunnable(cluster_file(text, specs))[0]
+    assert (
+        "level volume does not remove its address or stop its processes"
+        in find_unrunnable(cluster_file(text, specs))[0]
+    )
     assert find_unrunnable(cluster_file(text + POWER_FENCING, specs)) == []
 
 

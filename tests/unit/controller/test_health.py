@@ -51,7 +51,7 @@ def test_nothing_is_found_where_all_is_well() -> None:
         (Reason("maintenance-mode", "db"), ("the cluster is in maintenance mode", "`hamgr maintenance off`")),
         (Reason("node-maintenance", "db", "n2"), ("its node is in maintenance", "`hamgr maintenance off n2`")),
         (Reason("unmanaged", "db"), ("it is not managed", "`hamgr manage db`")),
-        (Reason("no-fence-device", "db"), ("there is no fence device", "section `fencing`")),
+        (Reason("no-fence-device", "db"), ("there is no fence device", "`fencing` section")),
         (
             Reason("no-quorum", "db", data={"policy": "stop"}),
             ("the cluster has no quorum", "bring etcd's members back"),
@@ -60,7 +60,7 @@ def test_nothing_is_found_where_all_is_well() -> None:
         (Reason("locked", "db", "n2"), ("it waits for n2", "bring that node back")),
         (
             Reason("pending", "db", "n2", {"operation": "start"}),
-            ("its start on n2 has not come back", "`hamgr events -f`"),
+            ("its start on n2 has not finished", "`hamgr events -f`"),
         ),
     ],
     ids=lambda value: value.code if isinstance(value, Reason) else "",
@@ -116,7 +116,7 @@ def test_a_refused_promotion_says_why_and_is_critical_also_while_it_is_tried_aga
     clone = ResourceStatus("dbs", kind="clone", promotable=True, children=(replace(DB, id="db:0", role="Unpromoted"),))
     insight = Insight(under_way=frozenset({"db:0"}), refused={"db": "the disk of db:1 is awaited"})
     (finding,) = found(replace(WELL, resources=(clone,)), insight)
-    assert (finding.severity, finding.text) == (CRITICAL, "nothing of dbs is promoted: the disk of db:1 is awaited")
+    assert (finding.severity, finding.text) == (CRITICAL, "no instance of dbs is promoted: the disk of db:1 is awaited")
     trying = replace(clone, children=(replace(DB, id="db:0", role="Promoted", pending="Promoting"),))
     assert found(replace(WELL, resources=(trying,)), insight) == [finding]
 
@@ -215,7 +215,7 @@ def test_what_waits_for_an_action_that_is_held_up_is_not_said_to_be_started() ->
         return [each.text for each in found(down, Insight(under_way=coming, held_up=held_up))]
 
     assert "it is being started" in said()[0]
-    assert said(db="the stop of disk on n1") == ["db is down: the stop of disk on n1 is held up"]
+    assert said(db="the stop of disk on n1") == ["db is down: the stop of disk on n1 is delayed"]
 
 
 def test_a_fence_that_has_failed_is_critical_only_while_something_waits_for_it() -> None:
@@ -250,7 +250,7 @@ def test_who_was_given_up_on_a_node_is_told_how_that_ends() -> None:
     document = replace(WELL, failcounts=(FailCount("db", "n2", "INFINITY"),))
     (finding,) = found(document)
     assert finding.code == "node-barred"
-    assert "then `hamgr cleanup db`; by itself it is tried again after its failure-timeout" in finding.text
+    assert "then `hamgr cleanup db`; otherwise it is retried after its failure-timeout" in finding.text
     blocked = replace(document, resources=(replace(DB, blocked=True),))
     (finding,) = [finding for finding in found(blocked) if finding.code == "node-barred"]
     assert finding.text.endswith("then `hamgr cleanup db`")

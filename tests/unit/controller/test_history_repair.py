@@ -47,7 +47,7 @@ def test_what_was_under_way_on_a_node_that_is_there_is_to_be_probed(membership: 
     records.history_repair.settle()
     assert records.known == ["monitor of web", "start of web"]
     assert records.told == [
-        ("operation_unknown", "how the last operation on db ended is not known: n1 is probed"),
+        ("operation_unknown", "the result of the last operation on db is unknown: n1 is probed"),
     ]
 
 

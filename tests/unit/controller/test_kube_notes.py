@@ -30,7 +30,7 @@ def test_a_lost_node_and_the_failover_that_follows() -> None:
     )
     assert (over.reason, over.severity, over.nodes) == ("FailedOver", "Normal", ("n1",))
     assert (over.resources, over.place) == (("disk", "db"), "n2")
-    assert over.message == "data has failed over from n1 to n2; `hamgr incident` has the story"
+    assert over.message == "data has failed over from n1 to n2; `hamgr incident` shows the timeline"
 
 
 def test_what_has_failed_is_told_where_it_happened() -> None:

@@ -73,7 +73,7 @@ def test_a_stop_that_was_in_flight_on_a_node_that_comes_back_is_made_again() -> 
     world.advance()
     assert [op.node for op in world.ops("stop", "db")] == [node]
     (told,) = [text for code, text in world.told if code == "operation_unknown"]
-    assert told == f"how the last operation on db ended is not known: it counts as running on {node}"
+    assert told == f"the result of the last operation on db is unknown: it counts as running on {node}"
     world.settle()
     assert world.where("db") == []
 

@@ -141,7 +141,7 @@ def test_what_is_wrong_with_a_kubelet_is_told_by_its_hamgrd_and_by_kubernetes() 
     condition |= {"status": "False", "message": "[container runtime is down, PLEG is not healthy: ...]"}
     assert observations.host("n1").kubelet.startswith("its container runtime hangs: [container runtime is down")
     condition |= {"status": "Unknown", "message": "Kubelet stopped posting node status."}
-    assert "has not heard of it" in observations.host("n1").kubelet
+    assert "has not reported to Kubernetes" in observations.host("n1").kubelet
     seen["for_s"] = 15.0  # an outage of the API server is over: it has had one chance to renew its Lease
     assert observations.host("n1").kubelet == ""
     key, view = "hosts/n1", HostView("it does not answer")

@@ -46,7 +46,7 @@ def test_the_override_is_recorded() -> None:
     world = World()
     world.doubt = STALE
     ask(world, anyway=True)
-    assert reasons(world) == [f"asked for by root@n2, who was told that {STALE}"]
+    assert reasons(world) == [f"asked for by root@n2, who was warned that {STALE}"]
 
 
 DOOMED = "claim default/data is being deleted: keep the data"
@@ -83,7 +83,7 @@ def test_what_would_destroy_a_disk_is_refused_with_the_way_out_unless_somebody_i
     assert refused.value.code == 69
     assert reasons(world) == []
     asked(world, kind, anyway=True, **body)
-    assert reasons(world) == [f"asked for by root@n2, who was told that {DOOMED}"]
+    assert reasons(world) == [f"asked for by root@n2, who was warned that {DOOMED}"]
 
 
 def test_the_fence_of_another_node_destroys_nothing() -> None:

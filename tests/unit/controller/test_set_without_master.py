@@ -93,7 +93,7 @@ def test_the_maintenance_of_the_replicas_node() -> None:
     day = day_with("pair")
     day.order("maintenance", node="n3", on=True)
     text = without_the_masters_node(day)["resource-unpromoted a"].text
-    assert "db:1: its node is in maintenance: it is left as it is (`hamgr maintenance off n3`)" in text
+    assert "db:1: its node is in maintenance: hamgr does not start or stop it (`hamgr maintenance off n3`)" in text
 
 
 @pytest.mark.parametrize("name", ["a", "db", "disk"])
@@ -117,7 +117,7 @@ def test_a_master_that_is_left_alone_is_one_whatever_becomes_of_its_disk(order: 
     day = day_with("pair")
     day.order("managed", resource="db", on=False)
     day.order(**order)
-    assert not [each.text for each in findings(day).values() if "nothing of a" in each.text]
+    assert not [each.text for each in findings(day).values() if "no instance of a" in each.text]
     assert day.masters() == [("db:0", "n2")]
 
 

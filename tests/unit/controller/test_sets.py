@@ -265,7 +265,7 @@ def test_a_new_definition_reaches_replicas_first_and_then_another_takes_over() -
     assert choose_turn({0, 1, 2}, peers) == Turn(frozenset({0, 2}))
     behind = (peers[0], peer(1, score="0"), peer(2))
     assert choose_turn({0, 2}, behind).kept == {0, 2}
-    assert "db:1 must follow again" in choose_turn({0, 2}, behind).why
+    assert "db:1 must replicate again" in choose_turn({0, 2}, behind).why
     assert choose_turn({0, 2}, peers) == Turn(frozenset({0}))
     assert choose_turn({0}, peers) == Turn(frozenset({0}), leaves="db:0")
     assert choose_turn({0}, (peer(0), peer(1, PROMOTED), peer(2))) == Turn()  # a replica by now
@@ -281,7 +281,7 @@ def test_the_next_turn_waits_until_the_restarted_replica_acknowledges(restarting
         return Peer(f"db:{number}", number, f"n{number}", role, attributes=told)
 
     peers = [instance(0, PROMOTED), instance(1, UNPROMOTED, "catching up"), instance(2, UNPROMOTED)]
-    why = "db:1 must follow again before the next instance is restarted"
+    why = "db:1 must replicate again before the next instance is restarted"
     assert choose_turn(restarting, peers) == Turn(frozenset(restarting), why=why)
 
 
@@ -306,7 +306,7 @@ def test_one_that_should_run_and_does_not_keeps_the_others_from_being_restarted(
     for peers in ((peer(0, PROMOTED), gone), (peer(0, PROMOTED), gone, peer(2))):
         waits = choose_turn({0, 2}, peers, missing={1})
         assert (waits.kept, waits.leaves) == ({0, 2}, "")
-        assert waits.why == "db:1 must follow again before the next instance is restarted"
+        assert waits.why == "db:1 must replicate again before the next instance is restarted"
     broken = peer(2, score="-INFINITY")
     assert choose_turn({0, 2}, (peer(0, PROMOTED), gone, broken), missing={1}).kept == {0}
 
@@ -402,7 +402,7 @@ def test_a_change_with_which_nothing_starts_costs_one_replica(change: Callable[[
     (lost,) = {step.split()[1] for step in done}
     assert lost != promoted == promoted_in(world)
     assert len({name for name, _ in world.truth if name.startswith("db:")}) == size - 1
-    assert f"{lost} must follow again" in doing(world.parts.transitions, [])
+    assert f"{lost} must replicate again" in doing(world.parts.transitions, [])
 
     for node in world.members:  # the image is mended, and the failures are cleaned up
         world.cluster_state.update(node, lambda state: history.clear_failures(state, lost))
@@ -669,7 +669,7 @@ def test_a_restart_that_waits_says_so_to_whoever_waits_for_it() -> None:
     tell("-INFINITY")
     sets.reseed(world.parts, api.Reseed(chosen.instance), "root@vm")
     world.settle()
-    assert "must follow again before the next instance is restarted" in doing(world.parts.transitions, [])
+    assert "must replicate again before the next instance is restarted" in doing(world.parts.transitions, [])
     tell("10")
     assert doing(world.parts.transitions, []) == ""
 

@@ -120,7 +120,7 @@ def test_a_location_waits_until_the_replica_is_in_step(want: Want) -> None:
     says(world, replica, 1, "60 s behind")
     want(world, master, replica)
     assert during(world, 5) == []
-    assert f"until {replica.instance} is in step" in doing(world.transitions, [])
+    assert f"until {replica.instance} is in sync" in doing(world.transitions, [])
     says(world, replica, 100)
     assert during(world, 5) == SWITCHED
     assert world.where("writes") == [replica.node]

@@ -51,10 +51,10 @@ def told(objects: Any, *levels: str, held: tuple[tuple[str, str], ...] = (), swi
     ("objects", "why"),
     [
         (Objects(CEPH, CLAIM), "CSI driver rbd.csi.ceph.com of volume pv is not known to detach"),
-        (Objects(NFS, CLAIM), "volume data of pod default/db-n1 is no CSI volume (nfs)"),
-        (Objects(PATH, CLAIM), "volume data of pod default/db-n1 is no CSI volume (hostPath)"),
-        (Objects(TRUSTED, CLAIM, NFS), "volume v1 of pod default/db-n1 is no CSI volume (nfs)"),
-        (Objects(TRUSTED, PATH), "volume v0 of pod default/db-n1 is no CSI volume (hostPath)"),
+        (Objects(NFS, CLAIM), "volume data of pod default/db-n1 is not a CSI volume (nfs)"),
+        (Objects(PATH, CLAIM), "volume data of pod default/db-n1 is not a CSI volume (hostPath)"),
+        (Objects(TRUSTED, CLAIM, NFS), "volume v1 of pod default/db-n1 is not a CSI volume (nfs)"),
+        (Objects(TRUSTED, PATH), "volume v0 of pod default/db-n1 is not a CSI volume (hostPath)"),
     ],
 )
 def test_a_node_that_would_wait_for_an_operator_is_named(objects: Objects, why: str) -> None:

@@ -29,7 +29,7 @@ def test_so_does_one_on_a_node_that_is_a_container_itself():
 
 def test_of_a_node_with_a_boot_id_of_its_own_hamgrd_has_to_read_that():
     mounts, of_init = f"{ROOT}\n{KUBELET}", f"{NODE}\n31 29 0:5 /b /proc/sys/kernel/random/boot_id ro - tmpfs none rw"
-    assert "name that file as boot-id-file" in why_blind(IN_POD, OWN_PIDS, mounts, of_init)
+    assert "set it as boot-id-file" in why_blind(IN_POD, OWN_PIDS, mounts, of_init)
     assert why_blind(IN_POD, OWN_PIDS, mounts, of_init, Path("/node/boot_id")) == ""
 
 

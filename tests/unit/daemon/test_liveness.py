@@ -26,8 +26,8 @@ def test_a_member_that_does_not_lead_is_ready():
 def test_trouble_with_etcd_is_no_reason_for_a_restart():
     cut_off = signs(member=-3.0, store=40.0)
     assert why_unhealthy(cut_off) == ""
-    assert "no member" in why_unready(cut_off)
-    assert "etcd has not been heard for 40 s" in why_unready(signs(store=40.0))
+    assert "not a member" in why_unready(cut_off)
+    assert "etcd has not answered for 40 s" in why_unready(signs(store=40.0))
 
 
 def test_a_stuck_loop_is_neither_healthy_nor_ready():

@@ -68,14 +68,14 @@ def test_files_are_meant_from_beside_the_settings(tmp_path):
         ("cluster: c\netcd: {endpoints: []}\n", "hamgrd.yaml:2:19: etcd.endpoints: at least one entry is needed"),
         ("cluster: c\netcd: {endpoint: [x]}\n", "etcd.endpoint: there is no such key (did you mean 'endpoints'?)"),
         (MINIMAL + "log: {level: loud}\n", "log.level: 'loud' is not allowed here; allowed: debug, error, info"),
-        (MINIMAL + "metrics: {listen: here}\n", "metrics.listen: 'here' is no address to listen on"),
+        (MINIMAL + "metrics: {listen: here}\n", "metrics.listen: 'here' is not a listen address"),
         (MINIMAL + "heartbeats: {listen: '0.0.0.0:9434'}\n", "write this node's address"),
         (MINIMAL + "times: {member-ttl: 1500ms}\n", "times.member-ttl: '1500ms': etcd's leases last whole seconds"),
         (MINIMAL + "times: {settle: soon}\n", "times.settle: 'soon' is not a duration"),
         (MINIMAL + "configuration: {from-config-map: shop}\n", "'shop' names no ConfigMap: write NAMESPACE/NAME"),
         (MINIMAL + "workers: 0\n", "workers: Input should be greater than or equal to 1"),
         ("cluster: [\n", "this is not YAML"),
-        ("", "hamgrd.yaml:1:1: a mapping (key: value) belongs here, not nothing"),
+        ("", "hamgrd.yaml:1:1: expected a mapping (key: value), not nothing"),
     ],
 )
 def test_mistakes(tmp_path, text, complaint):

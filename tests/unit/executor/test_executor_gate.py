@@ -45,7 +45,7 @@ class Late(DummyAgent):
         self.begun.set()
         self.thawed.wait(10)
         try:
-            with pytest.raises(Barred, match="called off"):
+            with pytest.raises(Barred, match="canceled"):
                 kube.ask()
             self.refused = True
         finally:

@@ -153,7 +153,7 @@ def test_what_was_never_attached_is_proved_as_such() -> None:
     assert [(proof.kind, "pod default/db-n1" in proof.observed) for proof in without.proofs] == [("no-volume", True)]
     nothing = next_step(a_record(phase=Phase.DETACH, pods=(), volumes=()), seen())
     assert isinstance(nothing, Advance)
-    assert [("no pod of ours" in proof.observed) for proof in nothing.proofs] == [True]
+    assert [("no managed pod" in proof.observed) for proof in nothing.proofs] == [True]
 
 
 def test_the_volume_leaves_volumes_in_use_only_after_the_proof() -> None:
@@ -513,7 +513,7 @@ def test_what_somebody_undoes_each_time_is_not_done_for_ever() -> None:
     for found in (PodSeen(present=True), PodSeen(replaced_by=back)):
         failed = next_step(begun, seen(found, level_s=10.0))
         assert isinstance(failed, Fail)
-        assert "what is taken from node n1 comes back again and again" in str(failed.why)
+        assert "pods or VolumeAttachments deleted from node n1 keep being recreated" in str(failed.why)
     proved_off = a_record("node", phase=Phase.DELETE, proofs=(PROOF,))
     step = next_step(proved_off, seen(PodSeen(present=True), level_s=99.0, phase_s=machine.RELEASE_PATIENCE_S))
     assert step == Act(Effect.DELETE_POD, pods=(POD,)), "its kubelet would start it again with the node"
@@ -522,7 +522,7 @@ def test_what_somebody_undoes_each_time_is_not_done_for_ever() -> None:
     again = AttachmentSeen(uid="another", name="csi-1", attached=True)
     step = next_step(detaching, seen(None, again, level_s=99.0, phase_s=machine.RELEASE_PATIENCE_S))
     assert isinstance(step, Advance)
-    assert "comes back again and again" in str(step.note)
+    assert "keep being recreated" in str(step.note)
     assert next_step(a_record("node", phase=Phase.ISOLATE), seen(level_s=9999.0)) == Act(Effect.POWER_OFF)
 
 

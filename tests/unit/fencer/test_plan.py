@@ -50,7 +50,7 @@ def test_an_orderly_stop_leaves_the_disk_alone() -> None:
     ("level", "devices", "isolate"),
     [
         ("node", ("pdu", "ipmi"), "switch node n1 off by pdu, ipmi and read its state back"),
-        ("watchdog", (), "wait until the member lease of node n1 is gone for 5 s"),
+        ("watchdog", (), "wait until the member lease of node n1 has been expired for 5 s"),
         ("manual", (), "take the operator's confirmation that node n1 is off"),
     ],
 )

@@ -95,7 +95,7 @@ def test_status_shows_the_steps_and_the_proof() -> None:
     assert [(step.step, step.at_s) for step in status.steps] == [("node: cut", 1.0)]
     assert "fence device pdu failed" in status.steps[0].detail
     failed = as_status(replace(record, outcome=Outcome.FAILED))
-    assert "level volume was not over after 1 s" in failed.error
+    assert "level volume timed out after 1 s" in failed.error
 
 
 @pytest.mark.parametrize(

@@ -106,7 +106,7 @@ def test_a_devices_parameter_that_is_roots_to_give_stays_behind_alone(cib_file: 
     cib_file.write_text(CIB.replace('<nvpair id="i2"', '<nvpair id="i3" name="community" value="a b"/><nvpair id="i2"'))
     file, notes, *_ = translate(cib_file, "shop")
     assert [dict(one.values) for one in file.fencing.devices[0].params] == [{"ip": "10.0.0.1"}]
-    assert any("'community' has a blank" in note and "params-from" in note for note in notes)
+    assert any("'community' contains a space" in note and "params-from" in note for note in notes)
 
 
 @pytest.mark.parametrize(
@@ -214,7 +214,7 @@ def test_a_constraint_goes_with_its_only_rule(tmp_path: Path) -> None:
     path.write_text(UNFIT.replace("<constraints>", f"<constraints>{rule}"))
     cluster_file, notes = translate(path, "shop")
     assert [c.id for c in cluster_file.to_cib().constraints] == ["o"]
-    assert any("'hours=22-6' never holds" in note for note in notes)
+    assert any("'hours=22-6' never matches" in note for note in notes)
 
 
 def test_a_unit_written_in_full_comes_along(tmp_path: Path) -> None:

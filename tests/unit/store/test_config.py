@@ -30,9 +30,9 @@ def test_the_password_is_not_shown(pem: Path) -> None:
     ("endpoints", "settings", "sentence"),
     [
         ((), {}, "no etcd endpoint is set"),
-        (("ftp://a",), {}, "'ftp://a' is no address"),
-        (("http://a:port",), {}, "'http://a:port' is no address"),
-        (("http://a/path",), {}, "'http://a/path' is no address"),
+        (("ftp://a",), {}, "'ftp://a' is not an address"),
+        (("http://a:port",), {}, "'http://a:port' is not an address"),
+        (("http://a/path",), {}, "'http://a/path' is not an address"),
         (("http://a", "https://b"), {}, "mix http:// and https://"),
         (("http://a",), {"cluster": "a/b"}, "cluster name 'a/b'"),
         (("http://a",), {"user": "u", "password": "p"}, "in clear text"),

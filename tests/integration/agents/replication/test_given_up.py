@@ -300,7 +300,7 @@ def test_an_order_tells_from_where_rows_are_lost_when_applying_has_stopped(datab
     wait_until(lambda: made.tend(0) and made.record.alone)
     first.kill()
     made.gone = {0}
-    assert "after GTID 0-*-2; db:1 is no whole copy" in made.promote(1, accepted_by="anna").lost
+    assert "after GTID 0-*-2; db:1 is not a complete copy" in made.promote(1, accepted_by="anna").lost
 
 
 def test_a_replica_that_has_had_a_filter_takes_over_by_order_alone_which_tells_the_loss(databases: Databases) -> None:
@@ -311,6 +311,6 @@ def test_a_replica_that_has_had_a_filter_takes_over_by_order_alone_which_tells_t
     wait_until(lambda: made.look(1).applied.covers(made.look(0).written))
     made.tend(1)
     made.demote(0)
-    with pytest.raises(Refused, match="it leaves rows out"):
+    with pytest.raises(Refused, match="it skips rows"):
         made.promote(1)
     assert made.promote(1, accepted_by="anna").lost == "the rows that its filter has left out, which db:0 has"

@@ -288,7 +288,7 @@ def test_data_from_before_the_record_may_be_the_right_ones(databases: Databases)
     made.databases[1].sql("SET GLOBAL read_only = 1")
     made.databases[0].sql("RESET SLAVE ALL", "RESET MASTER", "SET GLOBAL gtid_slave_pos = ''")
     made.gone = {1}  # it is started only after that
-    assert "the set begins with its data" in made.promote(0).reason
+    assert "the set is new, and is initialized with its data" in made.promote(0).reason
     made.gone = set()
     state = made.tend(1)
     assert (state.older, "--accept-loss" in state.told) == (True, True)
@@ -433,7 +433,7 @@ def test_what_an_unrelated_instance_has_acknowledged_counts(databases: Databases
     assert made.tend(1).older
     first.kill()
     made.gone = {0}
-    with pytest.raises(Refused, match="the disk of db:0 is awaited"):
+    with pytest.raises(Refused, match="waiting for the disk of db:0"):
         made.promote(2)
 
 
@@ -661,7 +661,7 @@ def test_nobody_is_promoted_in_whose_place_a_foreign_replica_has_acknowledged(da
     master.kill()
     made.gone = {0}
     assert not ROWS & replica.ids()
-    with pytest.raises(Refused, match=r"the disk of db:0 is awaited.*a replica that is not of the set"):
+    with pytest.raises(Refused, match=r"waiting for the disk of db:0.*a replica that is not of the set"):
         made.promote(1)
 
 
@@ -809,7 +809,7 @@ def test_no_set_begins_whose_data_are_elsewhere_than_hamgr_looks_for_them(databa
     master.kill()
     shutil.copy(master.data / INIT_FILE, master.home)
     master.start(f"--init-file={master.home}/{INIT_FILE}")
-    with pytest.raises(Refused, match=f"its data are in {master.data}, not in {master.home}: .* --datadir"):
+    with pytest.raises(Refused, match=f"its data is in {master.data}, not in {master.home}: .* --datadir"):
         made.promote(0)
 
 

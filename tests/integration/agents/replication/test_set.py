@@ -60,12 +60,12 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
     assert (state.broken, "by replicate_wild_ignore_table" in state.told) == (True, True)
     assert not made.look(1).acknowledges
     made.databases[1].sql("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE")
-    assert "it has had a filter" in str(made.tend(1))
-    with pytest.raises(Refused, match="it has had a filter"):
+    assert "it had a replication filter" in str(made.tend(1))
+    with pytest.raises(Refused, match="it had a replication filter"):
         check_successor(made.group(0), 1)
     made.databases[0].kill()
     made.gone.add(0)
-    with pytest.raises(NotYet, match=r"it has had a filter.*the master's disk is awaited"):
+    with pytest.raises(NotYet, match=r"it had a replication filter.*the master's disk is awaited"):
         made.promote(1)
 
 
@@ -158,7 +158,7 @@ def test_nobody_is_promoted_while_a_replica_that_may_have_more_is_away(databases
     for each in (0, 2):
         made.databases[each].kill()
     made.gone = {0, 2}
-    with pytest.raises(Refused, match="db:2 may have acknowledged more: awaiting it, or the disk of db:0"):
+    with pytest.raises(Refused, match="db:2 may have acknowledged more: waiting for it, or the disk of db:0"):
         made.promote(1)
     made.databases[2].start()  # its disk came back, and what it had received is still there
     made.gone = {0}
@@ -329,7 +329,7 @@ def test_a_replica_that_hamgr_cannot_ask_counts_with_what_it_acknowledges(databa
     writer = written(made, 0)
     made.databases[0].kill()
     made.gone = {0}
-    with pytest.raises(Refused, match="db:2 may have acknowledged more: awaiting it, or the disk of db:0"):
+    with pytest.raises(Refused, match="db:2 may have acknowledged more: waiting for it, or the disk of db:0"):
         made.promote(1)
     unheard.port = port
     made.promote(2)
@@ -697,7 +697,7 @@ def test_a_former_master_that_did_not_follow_since_is_promoted_by_order(database
     new.kill()
     old.start()
     made.gone = {1}
-    with pytest.raises(Refused, match="the disk of db:1 is awaited"):
+    with pytest.raises(Refused, match="waiting for the disk of db:1"):
         made.promote(0)
     assert "at the request of anna" in made.promote(0, accepted_by="anna").reason
 

@@ -113,7 +113,7 @@ def test_a_replica_that_was_set_back_is_not_promoted(databases: Databases, monke
     second.restore()
     second.start()
     made.gone = {0}
-    with pytest.raises(Refused, match=r"the disk of db:0 is awaited: no replica has what one has had.*set back"):
+    with pytest.raises(Refused, match=r"the disk of db:0: the replicas have lost transactions.*snapshot was restored"):
         made.promote(1)
     first.start()
     made.gone = set()

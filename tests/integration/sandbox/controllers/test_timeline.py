@@ -190,7 +190,7 @@ async def allow(plane: Plane, *nodes: str) -> None:
         await plane.client.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None if name in nodes else True}})
 
 
-@pytest.mark.skipif(not RECORDED.exists(), reason="the recorded timeline (../shared) is not here")
+@pytest.mark.skipif(not RECORDED.exists(), reason="the optional recording of Kubernetes 1.36 is absent")
 def test_same_story_as_kubernetes(tmp_path: Path) -> None:
     chapters = recorded_chapters()
     asyncio.run(_play(tmp_path, chapters))

@@ -52,7 +52,7 @@ def test_no_commit_has_to_wait_first_once_the_last_replica_is_kept_out() -> None
 
 def test_a_master_that_waits_for_nobody_has_that_on_record() -> None:
     """A record from a backup did not say so: a replica without the newest rows would have been promoted."""
-    record, why = SetRecord(0, 1, frozenset({1})), "commits did not wait for a replica, which was not on record"
+    record, why = SetRecord(0, 1, frozenset({1})), "commits unexpectedly did not wait for a replica"
     for degrade in (True, False):
         for replica in (armed(1), Replica("db:1", gone=True)):
             found = step(record, Master(False, HERE), {1: replica}, degrade=degrade)

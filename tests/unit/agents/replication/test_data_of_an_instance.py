@@ -83,7 +83,7 @@ def test_no_pod_is_parked_that_would_replace_or_take_back_data_at_some_time_late
     for ctx in (former, ordered):
         parked = agent.park(ctx)
         assert parked.rc is Ocf.ERR_GENERIC
-        assert "has to follow the master first" in parked.reason
+        assert "must replicate from the master first" in parked.reason
 
 
 def test_a_record_that_cannot_be_read_has_a_start_wait_and_is_nothing_to_a_stop() -> None:
@@ -96,7 +96,7 @@ def test_a_record_that_cannot_be_read_has_a_start_wait_and_is_nothing_to_a_stop(
     assert claims_of(agent._wanted_or_last(ctx) or {}) == ("data-1",)
 
 
-@pytest.mark.parametrize(("disk", "failover"), [("old", "2@0-0-7"), ("", "2@0-0-7"), ("of a snapshot", "")])
+@pytest.mark.parametrize(("disk", "failover"), [("old", "2@0-0-7"), ("", "2@0-0-7"), ("from a snapshot", "")])
 def test_only_the_disk_of_a_replaced_master_has_anything_to_take_back(
     monkeypatch: pytest.MonkeyPatch, disk: str, failover: str
 ) -> None:
@@ -173,7 +173,7 @@ def test_a_set_that_was_renamed_goes_on_from_what_is_on_record_of_it() -> None:
     ctx = replace(context(Record()), record=shared, kube=Disk(), cache=Disk(pod))  # type: ignore[arg-type]
     waits = agent._check_start_order(ctx)
     assert waits is not None
-    assert (waits.waiting, waits.reason) == (True, "its data are those of old, of which something still runs")
+    assert (waits.waiting, waits.reason) == (True, "its data belongs to old, which is still running")
     assert shared.read() == {}
     assert agent._check_start_order(replace(ctx, cache=Disk())) is None  # type: ignore[arg-type]
     assert (shared.read(), list(shared.others())) == (before, ["web"])
@@ -312,7 +312,7 @@ def test_a_start_whose_donor_was_lost_waits_for_another(
     pod["metadata"]["annotations"] = {ANNOTATION_DONORS: "10.0.0.1:4444"}
     pod["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"] = EMPTY
     agent._progress(ctx, pod, judge_pod(pod))
-    assert (ended, "runs no more" in agent._missing(ctx, pod)) == ((["u"], True) if waits else ([], False))
+    assert (ended, "has stopped" in agent._missing(ctx, pod)) == ((["u"], True) if waits else ([], False))
     master["status"]["podIP"] = "10.0.0.1"  # it was restarted, and has got its old address
     assert not agent._missing(ctx, pod)
     master["status"]["podIP"] = runs_at

@@ -71,7 +71,7 @@ def test_a_parked_pod_is_not_outdated_because_others_have_new_addresses() -> Non
 def test_an_init_file_of_the_template_is_refused_and_not_passed_over(word: str) -> None:
     (main,) = TEMPLATE["spec"]["containers"]
     template = {"spec": {**TEMPLATE["spec"], "containers": [{**main, "args": [word]}]}}
-    with pytest.raises(TemplateError, match="init file is hamgr's"):
+    with pytest.raises(TemplateError, match="hamgr supplies a replicated server's init file"):
         with_instance(template, Instance(0), SERVER)
 
 
@@ -155,7 +155,7 @@ def test_what_wraps_the_server_is_no_option_of_it(command: list[str]) -> None:
 
 
 def test_an_init_file_is_refused_wherever_it_stands() -> None:
-    with pytest.raises(TemplateError, match="init file is hamgr's"):
+    with pytest.raises(TemplateError, match="hamgr supplies a replicated server's init file"):
         with_instance(with_disks("/data", args=["--init-file=/mine.sql", "--log-bin", "mysqld"]), Instance(0), SERVER)
 
 

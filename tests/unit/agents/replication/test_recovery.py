@@ -45,12 +45,12 @@ def test_the_further_of_two_is_promoted() -> None:
 @pytest.mark.parametrize(
     ("record", "words"),
     [
-        (THREE, "db:2 may have acknowledged more: awaiting it, or the disk of db:0"),
+        (THREE, "db:2 may have acknowledged more: waiting for it, or the disk of db:0"),
         (
             SetRecord(0, 1, frozenset({1}), "db:1 is stopped"),
             r"only copy of acknowledged rows \(at that time: db:1 is stopped\)",
         ),
-        (SetRecord(0, 1), "no replica was acknowledging to it"),
+        (SetRecord(0, 1), "no replica was acknowledging its writes"),
     ],
 )
 def test_nobody_is_promoted_while_only_a_missing_disk_may_have_acknowledged_rows(record: SetRecord, words: str) -> None:
@@ -100,7 +100,7 @@ def test_positions_are_compared_by_domain() -> None:
     assert here.lacks(there) == 2
     assert highest([here, there]) == Position({0: 11, 1: 5})
     assert position("").covers(position(""))
-    with pytest.raises(ValueError, match="no GTID"):
+    with pytest.raises(ValueError, match="not a MariaDB GTID"):
         position("0-1")
 
 
@@ -132,7 +132,7 @@ def test_who_still_follows_a_master_of_before_may_acknowledge_to_it_again() -> N
     record = record.promoted(0, "new").following(1)
     assert record.armed == {1, 2}
     judged = judge(replace(record, alone=""), 1, {1: has(10)}, {0: "db:0", 2: "db:2"})
-    told = "db:1 is not promoted: db:2 may have acknowledged more: awaiting it, or the disk of db:0"
+    told = "db:1 is not promoted: db:2 may have acknowledged more: waiting for it, or the disk of db:0"
     assert judged == Refuse(f"{told}. {IF_LOST}: `hamgr switchover SET NODE --accept-loss`")
     assert record.disarmed(2).promoted(1, "new").promoted(0, "new").armed == frozenset()
 
@@ -192,7 +192,7 @@ def test_an_action_that_was_called_off_changes_the_record_no_more() -> None:
     """A promotion came too late, when the old master had its role back: what that wrote was nobody's business then."""
 
     def called_off(_what: str, _wanted_s: float) -> float:
-        raise Barred("its action was called off")
+        raise Barred("its action was canceled")
 
     def locate(_number: int) -> Login:
         raise AssertionError
