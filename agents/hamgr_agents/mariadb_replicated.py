@@ -31,11 +31,11 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
     metadata: ClassVar[Metadata] = Metadata(
         name="mariadb-replicated",
         version="1.0",
-        shortdesc="Runs MariaDB servers that replicate, one of which takes writes",
+        shortdesc="Runs one MariaDB master and its replicas",
         longdesc=(
             "The instances of a promotable, globally-unique clone, each with a claim of its own (claim: "
-            "data-mariadb-{instance}). A write is acknowledged when a replica has it as well. After a failure the "
-            "instance is promoted, or the disk brought back, that has all that was acknowledged."
+            "data-mariadb-{instance}). A write is acknowledged when a replica has it as well. After a failure, hamgr "
+            "promotes an instance that has every acknowledged write, or restarts the master from its disk."
         ),
         parameters=(*PARAMETERS, *SQL_PARAMETERS, *SET_PARAMETERS),
         actions=(

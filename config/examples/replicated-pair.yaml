@@ -1,4 +1,4 @@
-# Master and slave: two MariaDB servers with a disk each. The Kubernetes objects are in mariadb-replicated.yaml.
+# Master and replica: two MariaDB servers with a disk each. The Kubernetes objects are in mariadb-replicated.yaml.
 # When the master's node is lost, a replica that has every acknowledged row takes over, or the master's disk is brought
 # up elsewhere: whichever loses nothing.
 cluster: sandbox
@@ -7,7 +7,7 @@ nodes: [n1, n2, n3]
 resources:
   - clone: mariadb-set
     promotable: true
-    meta: {globally-unique: true, clone-max: 2}    # instance N has the claim N for ever
+    meta: {globally-unique: true, clone-max: 2}    # instance N always uses claim N
     of:
       group: server
       members:

@@ -579,7 +579,7 @@ class TargetRole(Request[Overridden]):
         Verb(
             "disable",
             "Stop a resource and keep it stopped.",
-            "{resource} is to be stopped; undo: hamgr enable {resource}",
+            "{resource} will be stopped; undo: hamgr enable {resource}",
             {"role": "Stopped"},
         ),
     )

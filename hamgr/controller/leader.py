@@ -58,7 +58,7 @@ from hamgr.planner.preview import fulfilled
 from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction, Transition
 
-_LEFT = "its node was lost, or something before it failed"
+_LEFT = "its node was lost, or an earlier action failed"
 
 log = structlog.get_logger(__name__)
 
@@ -293,7 +293,7 @@ class Leader:
         effects, self._postponed = self._postponed, []
         if self._transitions.run is not None:
             if self._scheduling.is_overdue(self._transitions.run):
-                self._transitions.reschedule("the time has come to look again")
+                self._transitions.reschedule("a scheduled recheck is due")
             effects += self._go_on(self._transitions.run)
         self._expire_overrides()  # right after it: who asks between two rounds must not hear that all is done
         for ended in self._transitions.take_ended():
@@ -308,7 +308,7 @@ class Leader:
                 if op.task == "promote":
                     self._forget_lost_scores(base_of(op.name))
                 if op.task == "stop" and self._in_flight.call_off_start(op):
-                    text = f"start of {op.name} on {op.node} is called off: it is to be stopped"
+                    text = f"start of {op.name} on {op.node} is canceled: it must be stopped"
                     self._recorder.emit("called_off", text, node=op.node, resource=op.name)
                 (self._executor.schedule_recurring if op.interval_ms else self._executor.run)(op)
             case CancelMonitor():
@@ -391,7 +391,7 @@ class Leader:
             kept = fulfilled(kept, self._cluster.cib, int(self._now()), self._moving, self.observe)
         if kept is not self._cluster_state.overrides:
             self._cluster_state.set_overrides(kept)
-            self._transitions.reschedule("what was requested with a lifetime has expired")
+            self._transitions.reschedule("the lifetime of a request has expired")
 
     def _moving(self) -> set[str]:
         return {base_of(action.resource) for action in self._transitions.unfinished}
@@ -442,8 +442,8 @@ class Leader:
         if run.graph.complete:
             text = f"transition {run.number} complete after {took:g} s"
         else:
-            why = run.graph.abort_reason or "it could not go on"
-            text = f"transition {run.number} left off after {took:g} s: {why}"
+            why = run.graph.abort_reason or "it could not continue"
+            text = f"transition {run.number} aborted after {took:g} s: {why}"
         self._recorder.emit("transition_ended", text, number=run.number, took_s=took)
         self._transitions.leave(run)
         going_on = {run.key_of(action) for action in run.operations}

@@ -463,12 +463,12 @@ def _roll(stage: SetCluster, *order: str) -> None:
     stage.wait(lambda: stage.quiet() and done(), 200, "each instance to be restarted")
 
 
-_ITS_DISK, _PROMOTED = "it has its disk", "it has all that was acknowledged"
+_ITS_DISK, _PROMOTED = "it has its disk", "it has every acknowledged write"
 PAIR = (
     Incident("false alarm about the master's host", _false_alarm(leads=False), "still sends to", stays=True),
     Incident("false alarm about the host of master and leader", _false_alarm(leads=True), "still sends to", stays=True),
     Incident("master killed", _killed, _ITS_DISK, stays=True),
-    Incident("master's node drained", _drained, "has written", stays=False),
+    Incident("master's node drained", _drained, "has every transaction of", stays=False),
     Incident(
         "kubelet restarts the old master",
         _started_by_the_kubelet,
@@ -491,7 +491,7 @@ PAIR = (
     Incident("a crash while root's Secret is away", lambda stage: _locked_out(stage, "mariadb", crash=True)),
     Incident("the set's record is no object", _unreadable_record("master: 0"), stays=True),
     Incident("the set's record has a wrong field", _unreadable_record({"master": "mariadb:0"}), stays=True),
-    Incident("the set's record is lost while all is stopped", _record_lost, "nothing was on record"),
+    Incident("the set's record is lost while all is stopped", _record_lost, "etcd had no record"),
     Incident("an empty disk for the replica while all is stopped", _disk_replaced(master=False), stays=True),
     Incident("an empty disk for the master while all is stopped", _disk_replaced(master=True), stays=False),
     Incident("wrong replication password", _wrong_password, stays=True),
@@ -592,11 +592,15 @@ def test_the_command_that_status_names_goes_back_to_data_from_before_the_record(
     _give_empty_disk(three, "data-mariadb-0")
     three.put_record({})
     three.order("enable", "mariadb-set")
-    three.wait(lambda: all("another history" in three.state(f"mariadb:{n}") for n in (1, 2)), PATIENCE_S, "status")
+    three.wait(
+        lambda: all("transaction history differs" in three.state(f"mariadb:{n}") for n in (1, 2)), PATIENCE_S, "status"
+    )
     three.order(*three.state("mariadb:2").split("`")[1].split()[1:], "--yes")
     assert _claim(three.instance(master=True)) == "data-mariadb-2"
     assert "before the record" in _marks(three)
-    three.wait(lambda: "another history" in three.state("mariadb:0"), PATIENCE_S, "the new data to be kept out")
+    three.wait(
+        lambda: "transaction history differs" in three.state("mariadb:0"), PATIENCE_S, "the new data to be kept out"
+    )
     three.order("reseed", "mariadb:0")
     three.wait_until_alike()
     assert len(three.replicas()) == 2

@@ -14,7 +14,7 @@ from hamgr_agents.replication.record import SetRecord
 
 NEAR = 1000
 """The master begins to wait only for a replica that lacks no more transactions than this: clients wait as well."""
-FOREIGN = "a replica that is not of the set may have acknowledged commits"
+FOREIGN = "a replica outside the set may have acknowledged commits"
 
 
 class Do(Enum):

@@ -56,9 +56,9 @@ _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tri
 _TURN_S = 5.0
 _PAUSE_S = 0.02
 _NAMED_SESSIONS = 20
-_OLDER = "the record of the set is older than its servers"
-_UNRELATED = "its data have another history than the master's"
-_UNSEEN = "nobody has compared its data with the master's"
+_OLDER = "the set's record in etcd is older than the servers' data"
+_UNRELATED = "its transaction history differs from the master's"
+_UNSEEN = "its data has not been compared with the master's"
 _FORMER = -1  # stands for a master whose disk was replaced by another one: it will not come back
 
 
@@ -111,7 +111,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             if accepted_by or begins:
                 check_mark(session)
             if begins and not accepted_by and (why := why_unfit(session)):
-                raise Refused(f"no set begins: {why}")
+                raise Refused(f"cannot initialize the set: {why}")
             if record.master is None and not accepted_by:
                 _refuse_as_former_replica(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
@@ -119,7 +119,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             if master == group.me and not accepted_by:
                 _compare(group, record, look(session))
                 if record.anew and (unapplied := _apply_all(group, session, until)):  # on a snapshot of a replica
-                    raise Refused(f"no set begins: {unapplied}. To do without that: {group.loss_order}")
+                    raise Refused(f"cannot initialize the set: {unapplied}. To accept the loss: {group.loss_order}")
                 _note_ceilings(group, record, look(session))
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()
@@ -143,8 +143,8 @@ def _refuse_as_former_replica(group: Group, own: Seen) -> None:
         return
     record = group.update(lambda now: now.guessed(group.me, others, own.state) if now.master is None else now)
     assert record.master is not None
-    told = f"nothing was on record of the set, and {group.names[group.me]} has followed another instance"
-    raise Refused(f"{told}: {group.name(record.master)} is awaited")
+    told = f"etcd had no record of the set, and {group.names[group.me]} has replicated from another instance"
+    raise Refused(f"{told}: waiting for {group.name(record.master)}")
 
 
 def _hear_all(group: Group, guessed: int, own: Seen) -> None:
@@ -153,7 +153,7 @@ def _hear_all(group: Group, guessed: int, own: Seen) -> None:
     found = each_at_once(group.look_at, [number for number in group.others() if number not in group.lost])
     absent = [name for n, name in sorted(group.names.items()) if n != group.me and not isinstance(found.get(n), Seen)]
     if absent:
-        told = f"{group.names[group.me]} is not promoted: {absent[0]} is awaited, since {LOST}"
+        told = f"{group.names[group.me]} is not promoted: waiting for {absent[0]}, since {LOST}"
         raise Refused(f"{told}. {IF_LOST}: {group.loss_order}")
     has = highest((own.written, own.has()))
     for number, seen in found.items():
@@ -193,7 +193,9 @@ def _go_on(group: Group, session: Session, record: SetRecord) -> Promoted:
     if record.handover is not None or record.anew or record.isolation or group.me not in record.disks:
         group.update(lambda now: now.promoted(group.me, "", disk=group.disk(group.me)))
     _open(group, session, record, waits=not (record.alone and group.terms.degrade))
-    return Promoted(f"{group.names[group.me]} goes on as the master: it has its disk, and nobody was promoted since")
+    return Promoted(
+        f"{group.names[group.me]} remains the master: it has its disk, and no other instance was promoted since"
+    )
 
 
 def _open(group: Group, session: Session, record: SetRecord, *, waits: bool) -> None:
@@ -216,7 +218,7 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
 
     What a replica has, its master has had on its disk before. A replica follows somebody, unless it was promoted since.
     """
-    told = f"{group.names[group.me]} does not go on as the master, since {_OLDER}"
+    told = f"{group.names[group.me]} cannot remain the master, since {_OLDER}"
     known = [n for n in group.others() if n not in group.lost and n not in record.replaced and n not in record.unheard]
     found = {n: seen for n, seen in each_at_once(group.look_at, known).items() if isinstance(seen, Seen)}
     followed = [n for n, seen in found.items() if n in record.armed and seen.replication is None]
@@ -230,14 +232,14 @@ def _compare(group: Group, record: SetRecord, own: Seen) -> None:
             raise Refused(f"{told}: {group.name(number)} has transactions that it lacks", number)
     has_not_begun = record.lacks_mark(own.state) and not record.armed  # then it may have been anybody's replica
     if record.is_outdated(master_follows=own.follows_an_instance()) and not has_not_begun:
-        raise Refused(f"{told}: it has followed another instance since", next(iter(followed), None))
+        raise Refused(f"{told}: it has replicated from another instance since", next(iter(followed), None))
 
 
 def _set_back(group: Group, record: SetRecord, master: int) -> SetBack:
     """Somebody may have wanted that, so it takes an order to promote another one in its place, too."""
-    told = f"{group.name(master)} lacks what it has had, up to {record.reached.position().shown()}, {SET_BACK}"
+    told = f"{group.name(master)} has lost transactions, up to {record.reached.position().shown()}, {SET_BACK}"
     order = loss_order(group.resource)
-    return SetBack(f"{told}. {order} goes on with the data on NODE: its own, or a replica's later ones")
+    return SetBack(f"{told}. {order} continues with the data on NODE: the master's, or a replica's newer data")
 
 
 def _last_of(group: Group, master: int) -> Seen | None:
@@ -252,7 +254,7 @@ def _last_of(group: Group, master: int) -> Seen | None:
     except Exception as error:
         if is_silence(error):
             return None
-        raise Refused(f"{name} answers, but does not say how far it has come: {said(error)}") from error
+        raise Refused(f"{name} answers, but does not report its GTID position: {said(error)}") from error
     if not seen.read_only:
         raise Refused(f"{name} still takes writes", master)
     return seen
@@ -287,7 +289,9 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
         if own.replication is not None and accepted_by:
             return _by_order(group, session, record, until, accepted_by)
         if own.replication is not None:
-            raise Refused(f"{name} and {old} have both followed another instance, which is awaited: {_OLDER}")
+            raise Refused(
+                f"{name} and {old} have both replicated from another instance, which must return first: {_OLDER}"
+            )
         has_all = not seen.state.beyond(own.state)  # what it has written itself, it need not wait for
     while not has_all and not applied(session, last, min(left(until), _SLICE_S)):
         now = look(session)
@@ -295,27 +299,29 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
         if missing and (now.replication is None or now.replication.io == "No"):
             raise Refused(f"{name} receives nothing from {old}, and lacks {missing} of its transactions", master)
         if left(until) <= 0:
-            raise Refused(f"{name} has not caught up with {old} in the time that there was: {old} goes on", master)
+            raise Refused(f"{name} has not caught up with {old} in time: {old} remains the master", master)
     stop_receiving(session)  # read-only does not bind root: from now on that is not acknowledged here any more
     if (written := _written_by(group, master, last)) != last and not accepted_by:
         raise Refused(
-            f"{old} was written to while it was read-only, by root say, up to {written.shown()}: it goes on", master
+            f"{old} was written to while it was read-only, possibly by root, up to {written.shown()}: it remains the "
+            "master",
+            master,
         )
     own = look(session)
     # One that follows nobody was promoted since, whatever the record says: what it has written is the set's.
     apart = own.replication is not None and (own.state.beyond(seen.state) or own.state.past_marks(seen.state))
     errant = f"has transactions that {old} never had, up to {apart}"
     if apart and not accepted_by:
-        raise Refused(f"{name} {errant}: {old} goes on", master)
+        raise Refused(f"{name} {errant}: {old} remains the master", master)
     if apart and seen.state.beyond(own.state):  # only by their numbers has it the master's
         return _by_order(group, session, record, until, accepted_by)
     _become_master(group, session, own)
     if filtered:
-        lost = f"the rows that its filter has left out, which {old} has"
-        return Promoted(f"promoted {name} at the request of {accepted_by}, who accepts to lose {lost}", lost)
+        lost = f"the rows that its replication filter skipped, which {old} has"
+        return Promoted(f"promoted {name} at the request of {accepted_by}, who accepts losing {lost}", lost)
     if apart:
         return Promoted(f"promoted {name} at the request of {accepted_by}, though it {errant}")
-    return Promoted(f"promoted {name}: it has all that {old} has written")
+    return Promoted(f"promoted {name}: it has every transaction of {old}")
 
 
 def _why_not_comparable(group: Group, record: SetRecord, own: Seen, master: Seen) -> str:
@@ -335,7 +341,7 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
     is_unproven = find_break(group, record, group.me, own) or (group.me in record.armed and not own.is_member)
     heard, in_doubt = _hear_out(group, own)
     if (better := surpassing(record, group.me, own, heard)) is not None:
-        told = f"{name} is not promoted: {group.name(better)} has all that it has, and more"
+        told = f"{name} is not promoted: {group.name(better)} is ahead of it"
         if group.me in record.unrelated:  # or it only seems so: they may have a third history
             raise Refused(f"{told}: name its node, or else `hamgr reseed` it first", better)
         raise Refused(told, better, has_more=True)
@@ -350,11 +356,11 @@ def _by_order(group: Group, session: Session, record: SetRecord, until: float, a
     names = " and ".join(map(group.name, behind))
     losses = [f"what only {names} {'has' if len(behind) == 1 else 'have'}"] if behind else []
     if not highest(each.kept() for each in (own, *heard.values())).covers(had := record.reached.position()):
-        losses.append(f"what the set has had up to {had.shown()}")
+        losses.append(f"the set's transactions up to {had.shown()}")
     if own.filters() or group.me in record.incomplete:
-        losses.append("the rows that its filter has left out")
-    lost = ", and ".join(losses if unapplied is None else [*losses, f"what it has not applied: {unapplied}"])
-    how = f"who accepts to lose {lost}" if lost else "and no other instance has more"
+        losses.append("the rows that its replication filter skipped")
+    lost = ", and ".join(losses if unapplied is None else [*losses, f"its unapplied transactions: {unapplied}"])
+    how = f"who accepts losing {lost}" if lost else "and no other instance is ahead of it"
     return Promoted(f"promoted {name} at the request of {accepted_by}, {how}", lost)
 
 
@@ -369,7 +375,7 @@ def _hear_out(group: Group, own: Seen) -> tuple[dict[int, Seen], set[int]]:
             unapplied = _apply_received(session, time.monotonic() + _TURN_S)
             matters = unapplied is not None and not own.has().covers(unapplied.has)
             if unapplied is not None and matters and unapplied.is_slow:
-                told = f"{group.name(number)} may have more, and is still applying it"
+                told = f"{group.name(number)} may be ahead, and is still applying its relay log"
                 raise StillApplying(f"{group.names[group.me]} is not promoted yet: {told}")
             seen = look(session)
         if not matters:
@@ -410,7 +416,7 @@ def _apply_received(session: Session, until: float) -> Unapplied | None:
         return unapplied
     while (now := replication(session)) is not None and not applied(session, now.received, min(left(until), _SLICE_S)):
         if not now.sql:
-            return Unapplied(now.trouble or "its applying thread is stopped", now.received)
+            return Unapplied(now.trouble or "its replication SQL thread is stopped", now.received)
         if left(until) <= 0:
             return Unapplied("", now.received)
     return None
@@ -420,7 +426,7 @@ def _apply_all(group: Group, session: Session, until: float) -> Unapplied | None
     """As `_apply_received`, of this instance. Raises StillApplying where only time is missing."""
     unapplied = _apply_received(session, until)
     if unapplied is not None and unapplied.is_slow:
-        raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
+        raise StillApplying(f"{group.names[group.me]} is still applying its relay log")
     return unapplied
 
 
@@ -436,7 +442,7 @@ def _written_by(group: Group, master: int, before: Position) -> Position:
         return group.look_at(master).written
     except Exception as error:  # pymysql's own, which is not to be imported for this
         raise Refused(
-            f"{group.name(master)} had come to {before.shown()}, and answers no more: {said(error)}"
+            f"{group.name(master)} had reached {before.shown()}, and no longer answers: {said(error)}"
         ) from error
 
 
@@ -453,7 +459,7 @@ def _succeed(
         heard[group.me] = _what_it_has(session, group, record, group.me, left(until))
     except NotYet as error:
         if not accepted_by:
-            raise NotYet(f"{error}, so the master's disk is awaited. {IF_LOST}: {group.loss_order}") from error
+            raise NotYet(f"{error}, so hamgr waits for the master's disk. {IF_LOST}: {group.loss_order}") from error
         heard[group.me] = Heard(group.names[group.me], look(session).has(), str(error), apart=True)
     known = {*group.names, *record.armed, *([] if record.master in (None, _FORMER) else [record.master])}
     missing = {number: group.name(number) for number in known - heard.keys()}
@@ -466,10 +472,10 @@ def _succeed(
     # What it has written itself, it need not wait for.
     while now is not None and applies and not applied(session, now.received, min(left(until), _SLICE_S)):
         if record.master not in (None, _FORMER) and _is_back(group, record.master):
-            why = f"{group.name(record.master)} is back before {group.names[group.me]} has applied what it received"
+            why = f"{group.name(record.master)} came back before {group.names[group.me]} had applied its relay log"
             raise Refused(why, record.master)
         if left(until) <= 0 or not (patient or time.monotonic() - began < _ALONE_S):
-            raise StillApplying(f"{group.names[group.me]} is still applying what it had received")
+            raise StillApplying(f"{group.names[group.me]} is still applying its relay log")
     own = look(session)
     if not accepted_by:  # what it has applied only now may be of a history that was given up
         heard[group.me] = _as_heard(group, record, group.me, own)
@@ -489,7 +495,7 @@ def _former_master(record: SetRecord) -> str:
 def _require_gone(group: Group, record: SetRecord) -> None:
     """Of a master that does not answer. Raises Refused."""
     if record.master not in (None, _FORMER) and not group.is_gone(record.master):
-        raise Refused(f"{group.name(record.master)} does not answer, and nothing proves that it does not run any more")
+        raise Refused(f"{group.name(record.master)} does not answer, and is not confirmed to be stopped")
 
 
 def _is_back(group: Group, master: int) -> bool:
@@ -554,7 +560,7 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
     if number in record.armed and not group.has_its_disk(record, number):
         raise NotYet("its disk is a new one")  # and the old one may have had what was acknowledged
     if number in record.armed and is_blank:
-        raise NotYet("its data say nothing of having followed: what it has acknowledged may be missing")
+        raise NotYet("its data shows no replication history: writes that it acknowledged may be missing")
     if number in record.armed and not record.is_guess and (why := why_position_is_unreliable(record, seen)):
         raise NotYet(seen.why_no_copy(had_filter=True) if number in record.incomplete else why)
     return _as_heard(group, record, number, seen, unapplied)
@@ -565,7 +571,7 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
     if number in record.unrelated and number not in record.armed:  # one that is armed may have acknowledged
         return Heard(group.names[number], Position(), _UNRELATED, apart=True)
     if apart := record.astray(number, seen.state):
-        told = f"it has transactions that the set went on without, up to {apart}"
+        told = f"it has errant transactions, up to {apart}"
         # Where its master has used their GTIDs anew, it may have followed on from there, and acknowledged.
         counts = number in record.armed and number in record.told and apart.has_of(server_id(record.told[number]))
         return Heard(group.names[number], seen.has() if counts else Position(), told, apart=True, given_up=True)
@@ -620,7 +626,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             if handover_s is not None:
                 _hand_over(group, None)
             why = "; ".join(filter(None, (str(error), _describe_ended(ended))))
-            raise Refused(f"{group.names[group.me]} goes on as the master: {why}") from error
+            raise Refused(f"{group.names[group.me]} remains the master: {why}") from error
         if stops:
             is_handed_on = _hand_on(group, last, min(until, time.monotonic() + _ALONE_S))
             end_stuck_readers(session)

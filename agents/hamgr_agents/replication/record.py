@@ -124,7 +124,7 @@ class SetRecord:
     def found(self, number: int, others: Iterable[int], disk: str) -> SetRecord:
         """``number`` takes writes, and this did not know so. Nobody has to rejoin for that; each of the others may have
         acknowledged something, until it turns out that it has not."""
-        told, alone = dict.fromkeys(others, number), "what was on record of the set was older than its servers"
+        told, alone = dict.fromkeys(others, number), "the set's record in etcd was older than the servers' data"
         found = SetRecord(number, self.term + 1, frozenset(told), alone, disks=self.disks, told=told)
         return self._carried_on(found, number).with_disk(number, disk)
 

@@ -98,7 +98,10 @@ def judge(
     lacking = own.has.lacks(everything)
     if lacking and better is not None and better != me and not own.trouble:
         if own.state.has_parted(heard[better].state):  # it has not more then, whatever its numbers
-            told = f"{own.name} is not promoted: it has another history than {heard[better].name}, which is further"
+            told = (
+                f"{own.name} is not promoted: its transaction history differs from that of {heard[better].name}, "
+                "which is ahead"
+            )
             return Refuse(f"{told}. Name that instance's node; once it is promoted, you can switch back", better)
         has_more, other = _is_ahead_of(heard[better], own), heard[better].name
         then = (
@@ -108,11 +111,11 @@ def judge(
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
             return Promote(f"promoted {own.name}: the set is new, and is initialized with its data")
-        return Promote(f"promoted {own.name}: it has all that was acknowledged")
+        return Promote(f"promoted {own.name}: it has every acknowledged write")
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and no instance that has them can be promoted")
     if own.given_up:
-        lost = f"all that the set has written without it: {own.trouble}"
+        lost = f"every write that it has missed: {own.trouble}"
     elif lacking:
         lost = f"at least {_transactions(keeps.lacks(everything))}"
     elif awaited:
@@ -121,8 +124,8 @@ def judge(
         lost = f"what only {names} has, after GTID {keeps.shown()}" if keeps else f"all transactions of {names}"
         lost += f"; {own.name} is not a complete copy: {own.trouble}" if own.trouble else ""
     else:
-        lost = f"what it has not applied: {own.trouble}"
-    return Promote(f"promoted {own.name} at the request of {accepted_by}, who accepts to lose {lost}", lost)
+        lost = f"its unapplied transactions: {own.trouble}"
+    return Promote(f"promoted {own.name} at the request of {accepted_by}, who accepts losing {lost}", lost)
 
 
 def _is_ahead_of(further: Heard, own: Heard) -> bool:
@@ -137,7 +140,7 @@ def _by_marks(record: SetRecord, number: int, heard: Mapping[int, Heard]) -> Hea
     own, is_armed = heard[number], number in record.armed
     for other in (heard[n] for n in sorted(record.armed & heard.keys())):
         if own.state.has_parted(other.state) and (not is_armed or own.state.lacks_marks(other.state)):
-            told = f"it has another history than {other.name}"
+            told = f"its transaction history differs from that of {other.name}"
             return replace(own, has=own.has if is_armed else Position(), trouble=told, apart=True, given_up=True)
     return own
 

@@ -45,7 +45,7 @@ class Unapplied(NotYet):
     """A server has received what it cannot apply, or not in time (``is_slow``). has: up to where it has everything."""
 
     def __init__(self, why: str, has: Position) -> None:
-        super().__init__(f"what it had received is not applied: {why or _SLOW}")
+        super().__init__(f"its relay log is not fully applied: {why or _SLOW}")
         self.has, self.is_slow = has, why in ("", _SLOW)
 
 
@@ -456,7 +456,7 @@ def rescue(session: Session, wait_s: float, *, sure: bool = True) -> int:
     if found.first is not None and not have.covers(found.whole):
         why = _apply(session, *found.first, found.whole, wait_s)
     if sure and found.unread:  # half an event at its end, which nobody was told of, looks like damage before that
-        raise NotYet(f"what it had received cannot be read to its end (relay log {found.unread})")
+        raise NotYet(f"its received transactions cannot all be read (relay log {found.unread})")
     if why:
         raise Unapplied(why, highest((have, found.whole)))
     return have.lacks(found.whole)

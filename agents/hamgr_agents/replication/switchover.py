@@ -37,7 +37,7 @@ def check_successor(group: Group, number: int, within_s: float = 7.0) -> None:
     """Raise Refused unless that instance could take over from this master within that time."""
     import pymysql
 
-    stays = f"{group.names[group.me]} goes on as the master"
+    stays = f"{group.names[group.me]} remains the master"
     with group.session(group.me) as session:
         if why := _find_obstacle_on_master(session, within_s):
             raise Refused(f"{stays}: {why}")

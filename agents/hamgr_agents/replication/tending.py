@@ -167,7 +167,7 @@ def _silent_at(group: Group, number: int, replica: Replica, written: Position, s
 def _note_reached(group: Group, record: SetRecord, seen: Seen, replicas: dict[int, Replica], since: Since) -> None:
     """Keep `SetRecord.reached` up. What the master has written need not be on its disk yet; what a replica has
     received from it is."""
-    further = f"{group.names[group.me]} has come further"
+    further = f"{group.names[group.me]} has advanced its GTID position"
     if since(further, bool(seen.state.beyond(record.reached))) > _REACHED_S or record.reached.lacks_marks(seen.state):
         since(further, False)
         has = highest(each.has for number, each in replicas.items() if number in record.armed and each.receives())
@@ -199,8 +199,8 @@ def _foreign(group: Group, record: SetRecord, session: Session, hosts: list[tupl
     numbers = {server_id(number): number for number in (*group.names, *record.armed)}
     ours = set(map(_as_replica, numbers.values()))
     doubles = [
-        f"the replica at {host} is not of the set and has the server_id of {group.name(numbers[its_id])}, so the two "
-        "drop each other and none of the set's would be promoted: give it a server_id above clone-max"
+        f"the replica at {host} is outside the set and has the server_id of {group.name(numbers[its_id])}, so the two "
+        "disconnect each other and no replica can be promoted: give it a server_id above clone-max"
         for its_id, host in hosts
         if its_id in numbers and (its_id, host) not in ours
     ]
@@ -209,8 +209,8 @@ def _foreign(group: Group, record: SetRecord, session: Session, hosts: list[tupl
     if not has_foreign_replica(session, ours, hosts):
         return ""
     return (
-        "a replica that is not of the set acknowledges its commits, so none of the set's would be promoted: find it by "
-        "SHOW SLAVE HOSTS, and have it reconnect with rpl_semi_sync_slave_enabled=0"
+        "a replica outside the set acknowledges its commits, so no replica can be promoted: find it with SHOW SLAVE "
+        "HOSTS, and have it reconnect with rpl_semi_sync_slave_enabled=0"
     )
 
 
@@ -246,7 +246,7 @@ def _missing(record: SetRecord, seen: Seen, replicas: dict[int, Replica]) -> Sta
     if seen.waits and not any(r.armed and r.receives() for r in replicas.values()):
         return State("writes wait: no replica acknowledges", writes="no replica acknowledges")
     if record.alone:
-        told = "only its disk has everything" if seen.waits else "acknowledges alone"
+        told = "only its disk has every write" if seen.waits else "acknowledges alone"
         all_away = replicas and not any(r.receives() for r in replicas.values())  # the record says how it began
         return State(f"{told}: {why_alone(replicas.values()) if all_away else record.alone}")
     return State()
@@ -271,7 +271,7 @@ def _replica(group: Group, number: int) -> Replica:
     seen = group.look_at(number)
     at, now = group.locate(group.me), seen.replication
     if now is None or (now.master, now.port) != (at.host, at.port):
-        trouble = "does not follow the master yet"
+        trouble = "does not replicate from the master yet"
     elif now.io not in ("Yes", "No"):
         trouble = f"does not replicate: {now.trouble or 'it connects'}"
     elif now.io == "No" or not now.sql:
@@ -378,7 +378,7 @@ def tend_replica(group: Group, since: Since) -> State:
                 session.run("STOP SLAVE SQL_THREAD")
             session.run(SET_GUARD)
     if record.master is None:
-        return State("waits for the first promotion", "nobody was promoted yet")
+        return State("waits for the first promotion", "no instance was promoted yet")
     if record.master == group.me:
         return State("was the master, and takes no writes", "it takes no writes yet", fit=True)
     if _is_incomplete(group, record, seen):
@@ -403,12 +403,12 @@ def tend_replica(group: Group, since: Since) -> State:
     except (Away, OSError) as error:
         return _state(group, record, seen, since, f"the master does not answer ({said(error)})")
     except Exception as error:  # noqa: BLE001 - pymysql's own, which is not to be imported for this
-        return _state(group, record, seen, since, f"the master cannot be asked ({said(error)})")
+        return _state(group, record, seen, since, f"the master cannot be queried ({said(error)})")
     if master.read_only and (why := _why_master_lacks(group, record, record.master, master)):  # that is not errant
         state = _state(group, record, seen, since, why)
         return replace(state, broken=state.broken and not state.fit)  # nor is it a fault to have asked for it
     if record.is_outdated(master_follows=master.follows_an_instance()):
-        return State("the record of the set is older than its servers", fit=seen.replication is None)
+        return State("the set's record in etcd is older than the servers' data", fit=seen.replication is None)
     if was_reset(record, master):  # the master's monitor puts that on record
         return _excluded(group, Cause.MASTER_RESET, seen, master)
     apart = _apart(record, group.me, seen, master)
@@ -426,10 +426,10 @@ def tend_replica(group: Group, since: Since) -> State:
     if is_unknown and (not apart or record.has_had_a_part(group.me)) and group.me not in record.unrelated:
         if not master.read_only:
             _disarm(group, record, seen)
-        order = f"`hamgr reseed {group.names[group.me]}` replaces them by one"
+        order = f"`hamgr reseed {group.names[group.me]}` replaces it with a copy"
         return State(
-            f"kept out: its data are no copy of the set's; {order}",
-            "it has other data",
+            f"kept out: its data is not a copy of the set's; {order}",
+            "it has unrelated data",
             broken=True,
             kind=ReplicaState.DIVERGED,
         )
@@ -445,7 +445,7 @@ def tend_replica(group: Group, since: Since) -> State:
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
-        told = f"cannot get on from the master's binary log: {trouble}"
+        told = f"cannot continue from the master's binary log: {trouble}"
         return State(told, told, broken=True, stranded=not master.read_only)
     if seen.is_member and seen.replication is not None and seen.replication.broken and seen.is_behind_its_log():
         told = "replication stopped: its gtid_slave_pos is behind its binary log, so it needs a new copy of the data"
@@ -513,7 +513,7 @@ def _why_master_lacks(group: Group, record: SetRecord, master: int, seen: Seen) 
     """Why the master may lack what it has had; empty: it does not."""
     if not group.has_its_disk(record, master):
         return "the former master has another disk now"
-    return "the master's data were set back" if record.is_set_back(seen.state) else ""
+    return "the master's data was restored to an earlier state" if record.is_set_back(seen.state) else ""
 
 
 def _apart(record: SetRecord, number: int, seen: Seen, master: Seen) -> Writers:
@@ -569,8 +569,8 @@ def _beside_a_guess(group: Group, guessed: str, seen: Seen, master: Seen) -> Sta
     told = f"{LOST}; it has transactions that {guessed} never had, up to {seen.state.beyond(master.state)}"
     if lacking := master.state.beyond(seen.state):
         told += f", and lacks some of {guessed}, up to {lacking}"
-    told += f". If nobody is promoted, {how_to_choose(group.resource)}"
-    return State(told, "nobody was promoted yet", fit=seen.replication is None)
+    told += f". If no instance is promoted, {how_to_choose(group.resource)}"
+    return State(told, "no instance was promoted yet", fit=seen.replication is None)
 
 
 def stop_reconnecting(login: Login, admit: Admit) -> None:
@@ -594,8 +594,8 @@ def _diverged(group: Group, record: SetRecord, apart: Writers, masters: Writers)
 
 
 def _unrelated(group: Group, record: SetRecord, apart: Writers, masters: Writers) -> State:
-    ways = f"{group.loss_order} if they are the right ones, else `hamgr reseed {group.names[group.me]}`"
-    told = f"kept out: its data have another history than those of {group.name(record.master or 0)}: {ways}"
+    ways = f"{group.loss_order} if its data is correct, else `hamgr reseed {group.names[group.me]}`"
+    told = f"kept out: its transaction history differs from that of {group.name(record.master or 0)}: {ways}"
     return replace(_diverged(group, record, apart, masters), told=told, reads=told, older=True)
 
 
@@ -606,7 +606,7 @@ def _ends_here(group: Group, master: int, now: Replication | None, since: Since)
     if now is not None and (now.master, now.port) == (at.host, at.port) and now.io == "No" and now.sql:
         told = now.code == _NOT_SENT and any(words in now.trouble for words in (*_GONE, *_FOREIGN))
         found = now.trouble if told or now.code == _DAMAGED else ""
-    lasts_s = since(f"{group.names[group.me]} cannot read on", bool(found), pause_s=_SURE_S / 2)
+    lasts_s = since(f"{group.names[group.me]} cannot continue replicating", bool(found), pause_s=_SURE_S / 2)
     return found if lasts_s >= _SURE_S else ""
 
 
@@ -640,11 +640,11 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
     applies = now is not None and now.sql and now.by_gtid
     whole = applies and master.written.covers(everything) and group.has_its_disk(record, group.me)
     if whole and not applied(session, everything, _CATCH_UP_S):
-        raise NotYet("it is still applying what it had received")
+        raise NotYet("it is still applying its relay log")
     if whole:  # what has come meanwhile may be acknowledged as well
         stop_receiving(session)
         if not applied(session, look(session).has(), _CATCH_UP_S):
-            raise NotYet("it is still applying what it had received")
+            raise NotYet("it is still applying its relay log")
     if now is not None:
         session.run("STOP SLAVE")
         if _apart(record, group.me, seen := look(session), master):
@@ -670,7 +670,7 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
     """What is told of a replica that has nothing of its own."""
     now, name = seen.replication, group.names[group.me]
     if now is None:
-        return State(master_trouble or "follows nobody yet", "it follows nobody")
+        return State(master_trouble or "has no master yet", "it has no master")
     if now.broken:
         return State(
             f"replication stopped: {now.trouble}", "its replication has stopped", broken=True, kind=ReplicaState.BROKEN

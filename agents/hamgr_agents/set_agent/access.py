@@ -96,7 +96,7 @@ class SetAccess(MariaDbAgent):
             try:
                 return self.login(ctx, pod)
             except (KubeError, KeyError, ValueError) as error:
-                raise Away(f"{name} cannot be asked: {said(error)}") from error
+                raise Away(f"{name} cannot be queried: {said(error)}") from error
         raise NoPod(f"{name} is being stopped or started, or its pod is gone")
 
     def _disk(self, ctx: ActionContext, number: int) -> str:

@@ -9,14 +9,14 @@ from hamgr_agents.replication.settings import replica_account
 SET_PARAMETERS = (
     Parameter(
         "replica_user",
-        "Account by which replicas log in at the master. No two sets may have the same one with the same password. "
-        "Default: hamgr_replica_ and eight digits of a hash of cluster, namespace and resource.",
+        "Replication account. Two sets must not share both account and password. Default: hamgr_replica_ and eight "
+        "digits of a hash of cluster, namespace and resource.",
     ),
     Parameter("replica_secret", "Secret with its password", required=True),
     Parameter("replica_secret_key", "Key of that password in the Secret", default="password"),
     Parameter(
         "on_replica_loss",
-        "What the master does when no replica acknowledges any more. degrade: it goes on alone; block: writes wait.",
+        "What the master does when no replica acknowledges. degrade: it commits without a replica; block: writes wait.",
         type="select",
         default="degrade",
         choices=("degrade", "block"),
@@ -33,14 +33,14 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "replica_patience",
-        "For how long the last replica may be silent before the master goes on alone",
+        "How long the master waits for its last replica before it commits without one",
         type="duration",
         default="1500ms",
         reloadable=True,
     ),
     Parameter(
         "max_lag",
-        "A replica further behind serves no reads and is not promoted by choice",
+        "Maximum replication lag. A replica further behind serves no reads and is not chosen for a switchover.",
         type="duration",
         default="10s",
         reloadable=True,
@@ -55,13 +55,15 @@ SET_PARAMETERS = (
     Parameter(
         "events", "Run scheduled events on the promoted instance", type="boolean", default="true", reloadable=True
     ),
-    Parameter("log_bin", "Base name of the binary log. Of existing data: the one that they have.", default="mysql-bin"),
+    Parameter(
+        "log_bin", "Base name of the binary log. For existing data, keep the name already in use.", default="mysql-bin"
+    ),
     Parameter("replica_threads", "Threads that apply transactions on a replica", type="integer", default="4"),
-    Parameter("copy_port", "Port at which an instance gives others a copy of its data", type="integer", default="4444"),
+    Parameter("copy_port", "Port on which an instance serves copies of its data", type="integer", default="4444"),
     Parameter(
         "on_divergence",
-        "A replica with transactions that the master never had. keep-out: it waits for `hamgr reseed`; reseed: it gets "
-        "a copy of the others' data by itself. What it had alone is kept on its disk.",
+        "What to do with a replica that has errant transactions. keep-out: exclude it until `hamgr reseed`; reseed: "
+        "reseed it automatically. The errant transactions are saved on its disk.",
         type="select",
         default="keep-out",
         choices=("keep-out", "reseed"),
@@ -69,7 +71,8 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "tls_secret",
-        "Secret with ca.crt, tls.crt and tls.key: replicas, copies of the data and hamgr come by TLS. Default: no TLS.",
+        "Secret with ca.crt, tls.crt and tls.key. Enables TLS for replication, seeding and hamgr's queries. Default: "
+        "no TLS.",
     ),
     Parameter("container", "Name of the server's container in the template. Default: the first."),
 )

@@ -197,7 +197,7 @@ class InstanceRoles(SetAccess):
 
         if self._patience.hung(ctx):  # nobody is promoted before it is proved to run no more, as it still takes writes
             return ActionResult(
-                Ocf.OK, "its disk does not answer, nor would its clients end: it is about to be stopped"
+                Ocf.OK, "its disk is hung, so its client connections cannot close: it is about to be stopped"
             )
         followers = set(ctx.meta.get("CRM_meta_notify_promote_resource", "").split()) - {ctx.instance}
         budget_s = handover_budget_s(ctx.seconds("switchover_timeout"))

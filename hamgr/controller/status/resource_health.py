@@ -66,7 +66,7 @@ def of_orphan(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> Ite
     for leaf in primitives(resource):
         found = list(_of_what_runs(leaf, doc, insight))
         if not found and leaf.nodes:
-            then = "it is to be stopped" if leaf.managed else "it is unmanaged or in maintenance"
+            then = "it will be stopped" if leaf.managed else "it is unmanaged or in maintenance"
             text = f"{leaf.id} is not in the cluster file any more and still on {', '.join(leaf.nodes)}: {then}"
             found = [Finding("resource-orphaned", text, resource=leaf.id, node=", ".join(leaf.nodes))]
         yield from found

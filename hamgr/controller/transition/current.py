@@ -6,7 +6,7 @@ from hamgr.controller.transition.run import TransitionRun
 from hamgr.planner.result import Plan, Wait
 from hamgr.scheduler.transition import GraphAction, Transition
 
-_BY_THE_CLOCK = "the time has come to look again"
+_BY_THE_CLOCK = "a scheduled recheck is due"
 
 
 class Transitions:

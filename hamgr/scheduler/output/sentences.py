@@ -81,7 +81,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "shutdown-lock": lambda r: "it waits for another node, which was shut down gracefully (shutdown-lock)",
     "stickiness": lambda r: "stickiness: it runs there",
     "ticket": lambda r: "its ticket is not granted",
-    "to-be-stopped": lambda r: "it is to be stopped",
+    "to-be-stopped": lambda r: "it will be stopped",
     "utilization": lambda r: "the node has not the capacity for it (utilization)",
     "with-dependent": lambda r: f"{r.data['dependent']} {_preference(r)}{_by(r)}",
     "with-primary": lambda r: f"{_company(r)}{_by(r)}",

@@ -242,7 +242,7 @@ def test_events_are_shown_oldest_first(store, leadership, capsys):
         (["enable", "db"], "target-role", {"resource": "db", "role": None}, {}, "db may run"),
         (["unmanage", "db"], "managed", {"resource": "db", "on": False}, {}, "db is unmanaged; undo: hamgr manage db"),
         (["manage", "db"], "managed", {"resource": "db", "on": True}, {}, "db is managed as the cluster file says"),
-        (["disable", "db"], "target-role", {"resource": "db", "role": "Stopped"}, {}, "db is to be stopped"),
+        (["disable", "db"], "target-role", {"resource": "db", "role": "Stopped"}, {}, "db will be stopped"),
         (["standby", "n1"], "standby", {"node": "n1", "on": True, "anyway": False}, {}, "n1 is in standby"),
         (["standby", "n1", "--anyway"], "standby", {"node": "n1", "on": True, "anyway": True}, {}, "n1 is in standby"),
         (

@@ -39,9 +39,7 @@ def status(*states: str) -> StatusDoc:
 
 def test_all_that_were_in_step_are_waited_for_and_no_others() -> None:
     before = status("", "", "kept out")
-    assert (
-        switching.not_in_step(before, status("follows nobody yet", "", "kept out"), "db") == "db:0: follows nobody yet"
-    )
+    assert switching.not_in_step(before, status("has no master yet", "", "kept out"), "db") == "db:0: has no master yet"
     assert switching.not_in_step(before, status("", "", "kept out"), "db") == ""
 
 

@@ -254,7 +254,7 @@ def test_replicas_that_cannot_reach_a_failed_master_take_over_before_it_is_start
     class CutOff(SetDay):
         def told_by(self, name: str, node: str) -> dict[str, str | None]:
             told = super().told_by(name, node)
-            return told | {f"state-{name}": "the master cannot be asked"} if told and self.sick else told
+            return told | {f"state-{name}": "the master cannot be queried"} if told and self.sick else told
 
     day = CutOff(file_with("three"))
     day.rest()

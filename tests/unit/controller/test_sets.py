@@ -199,7 +199,7 @@ def begun_after_a_crash(world: World, *, refusals: int) -> set[str]:
                 world.end(op)
             elif op.task == "promote" and refusals:
                 refusals -= 1
-                refuse(world, op, "it still applies what it had received")
+                refuse(world, op, "it is still applying its relay log")
     return {op.task for op in world.executor.in_flight if op.resource == "db"}
 
 
@@ -612,7 +612,7 @@ def test_an_order_to_copy_the_others_data_ends_when_the_instance_has_the_newest(
     assert promoted_in(world) == chosen.instance
     assert "order_reseed" not in orders(world, chosen.instance)
 
-    seed_anew(world.parts, other.instance, other.node, "hamgr", "cannot get on")
+    seed_anew(world.parts, other.instance, other.node, "hamgr", "cannot continue")
     monitor = next(op for op in world.executor.recurring() if (op.name, op.node) == (other.instance, other.node))
     said = {f"master-{other.instance}": "9"}  # it may follow, but has not been started since
     world.leader.operation_ended(OpResult(monitor, Ocf.OK, ExecStatus.DONE, attributes=said))
@@ -888,7 +888,7 @@ def test_who_accepts_a_loss_and_how_much_it_is_comes_from_the_order_into_the_eve
     world.leader.operation_ended(OpResult(op, done.rc, ExecStatus.DONE, reason=done.reason))
     wanted = f"anna@vm wants {op.name} on {op.node} to be promoted, even if that loses acknowledged data"
     assert ("switchover", wanted) in world.told
-    lost = f"promoted {op.name} at the request of anna@vm, who accepts to lose at least 3 transactions"
+    lost = f"promoted {op.name} at the request of anna@vm, who accepts losing at least 3 transactions"
     assert ("operation", f"promote of {op.name} on {op.node} ok after 0.00 s: {lost}") in world.told
     world.advance()
     assert not orders(world, op.name), "it counts for no later failover"

@@ -116,7 +116,7 @@ def test_a_master_that_is_set_back_in_its_pod_has_failed(
     made.shared.value["reached"] = "0-1-1000"
     made.databases[0].sql("SET GLOBAL read_only = 1")
     result = agent.perform("monitor", ctx)
-    assert (result.rc, "lacks what it has had" in result.reason) == (Ocf.FAILED_PROMOTED, True)
+    assert (result.rc, "has lost transactions" in result.reason) == (Ocf.FAILED_PROMOTED, True)
 
 
 def test_commits_that_wait_for_a_replica_say_nothing_against_the_disk(

@@ -52,7 +52,7 @@ def test_a_backup_that_is_newer_than_the_master_is_kept_out_until_an_order_goes_
     write(first, range(200, 215))
     second.start()
     made.gone = set()
-    assert "kept out: its data have another history" in str(made.tend(1))
+    assert "kept out: its transaction history differs" in str(made.tend(1))
     assert not made.record.armed
     made.demote(0)
     assert made.promote(1, accepted_by="anna").lost
@@ -68,7 +68,7 @@ def test_a_backup_of_the_master_does_not_follow_from_where_that_was_promoted(dat
     restore(second, backup(first))
     made.disks[1] = "restored"
     second.start()
-    assert "kept out: its data are no copy" in str(made.tend(1))
+    assert "kept out: its data is not a copy" in str(made.tend(1))
     assert not made.look(1).acknowledges
 
 
@@ -99,9 +99,11 @@ def test_a_set_begins_anew_on_a_broken_replica_only_by_an_order_that_tells_the_l
         each.kill()
     made.shared.value["master"] = 0
     begin_anew(made)
-    with pytest.raises(Refused, match=r"no set begins: what it had received is not applied: .*Duplicate.*accept-loss"):
+    with pytest.raises(
+        Refused, match=r"cannot initialize the set: its relay log is not fully applied: .*Duplicate.*accept-loss"
+    ):
         made.promote(0)
-    assert "what it has not applied" in made.promote(0, accepted_by="anna").lost
+    assert "its unapplied transactions" in made.promote(0, accepted_by="anna").lost
 
 
 def adopted_pair(databases: Databases, *arguments: str, master: int, earlier_writer: bool = True) -> ReplicatedSet:
@@ -236,7 +238,7 @@ def test_a_backup_that_is_kept_out_is_not_awaited_in_a_failover(databases: Datab
     wait_until(lambda: 9 in third.ids())
     restore(third, backup(third))
     third.start()
-    assert "kept out: its data are no copy" in made.tend(2).told
+    assert "kept out: its data is not a copy" in made.tend(2).told
     wait_until(lambda: not made.tend(0).alone)
     first.kill()
     made.gone = {0}

@@ -79,7 +79,7 @@ def test_an_order_that_was_cut_short_leaves_its_mark(databases: Databases, monke
     with pytest.raises(ConnectionError):
         made.promote(0, accepted_by="anna")
     monkeypatch.undo()
-    assert "goes on as the master" in made.promote(0).reason
+    assert "remains the master" in made.promote(0).reason
     write(made.databases[0], range(200, 215))
     made.copy(1, of=0)
     made.settle()
@@ -129,7 +129,7 @@ def test_no_failover_goes_to_the_old_history_where_the_record_knows_nothing_of_i
     wait_until(lambda: made.tend(1) and made.tend(0) and not made.record.alone)
     first.kill()
     made.gone = {0}
-    with pytest.raises(Refused, match="it has another history than db:1"):
+    with pytest.raises(Refused, match="its transaction history differs from that of db:1"):
         made.promote(2)
     made.promote(1)
     assert 202 in second.ids()
@@ -164,7 +164,7 @@ def test_a_replica_that_lags_does_not_apply_its_way_past_the_mark(
             return
         first.kill()
         made.gone, made.shared.value["alone"] = {0}, ""  # as if a third one had covered for it, and were asked too
-        with pytest.raises(Refused, match="that the set went on without"):
+        with pytest.raises(Refused, match="errant transactions"):
             made.promote(1)
 
 
@@ -212,7 +212,7 @@ def test_an_order_back_names_no_gtid_of_the_other_history_as_where_the_loss_begi
     made.databases[0].kill()
     made.gone = {0}
     bring_back(made, 1)
-    assert made.promote(1, accepted_by="anna").lost.startswith("all that the set has written without it")
+    assert made.promote(1, accepted_by="anna").lost.startswith("every write that it has missed")
 
 
 @pytest.mark.parametrize("since", [4, 15])
@@ -313,4 +313,4 @@ def test_a_replica_that_has_had_a_filter_takes_over_by_order_alone_which_tells_t
     made.demote(0)
     with pytest.raises(Refused, match="it skips rows"):
         made.promote(1)
-    assert made.promote(1, accepted_by="anna").lost == "the rows that its filter has left out, which db:0 has"
+    assert made.promote(1, accepted_by="anna").lost == "the rows that its replication filter skipped, which db:0 has"

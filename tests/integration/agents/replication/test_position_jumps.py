@@ -116,7 +116,7 @@ def test_a_replica_whose_position_jumped_over_acknowledged_rows_is_not_promoted(
     replica.sql("STOP SLAVE", f"SET GLOBAL gtid_slave_pos = '{master_position(pair)}'")
     master.kill()
     pair.gone = {0}
-    with pytest.raises(NotYet, match=r"gtid_slave_pos was changed .* the master's disk is awaited"):
+    with pytest.raises(NotYet, match=r"gtid_slave_pos was changed .* hamgr waits for the master's disk"):
         pair.promote(1)
     assert pair.promote(1, accepted_by="anna").lost
 

@@ -42,7 +42,7 @@ def test_a_replica_that_has_just_begun_to_follow_finds_what_it_has_acknowledged(
         disk.stage("pvc-1", "n1", replica.home)
         replica.start(f"--tmpdir={tmp_path}")
         made.gone = {0}
-        assert "it has all that was acknowledged" in made.promote(1).reason
+        assert "it has every acknowledged write" in made.promote(1).reason
         assert replica.ids() == set(range(5))
     finally:
         stop_all([replica])
@@ -66,7 +66,7 @@ def test_a_replica_that_cannot_open_its_relay_log_says_so(
     (second.data / "relay-log.info").write_bytes(info)
     second.start()
     made.gone = {0}
-    with pytest.raises(NotYet, match=r"cannot be read to its end .* the master's disk is awaited"):
+    with pytest.raises(NotYet, match=r"cannot all be read .* hamgr waits for the master's disk"):
         made.promote(1)
     if master == "is lost":
         assert made.promote(1, accepted_by="anna").lost

@@ -143,7 +143,7 @@ def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anyth
     assert prepare(made.databases[0], replaced=failover) == ""
     made.databases[0].start()
     assert late.acknowledged <= made.databases[0].ids()
-    assert "goes on as the master" in made.promote(0).reason
+    assert "remains the master" in made.promote(0).reason
     made.settle()
     assert made.databases[0].ids() == made.databases[1].ids()
 

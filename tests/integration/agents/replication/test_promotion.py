@@ -54,7 +54,7 @@ def test_a_relay_log_that_ends_in_half_an_event_is_not_taken_for_an_empty_one(da
     log.write_bytes((whole := log.read_bytes()) + whole[-31:-8])
     replica.start()
     for _ in range(2):
-        with pytest.raises(NotYet, match=f"cannot be read to its end .relay log {log.name}"):
+        with pytest.raises(NotYet, match=f"cannot all be read .relay log {log.name}"):
             made.promote(1)
     assert "at the request of me" in made.promote(1, accepted_by="me").reason
     assert replica.ids() == ROWS
@@ -126,7 +126,7 @@ def test_rows_that_only_a_replicas_binary_log_has_do_not_count_as_applied(
     else:
         master.kill()
         made.gone = {0}
-        with pytest.raises(steps.NotYet, match="behind its binary log, so the master's disk is awaited"):
+        with pytest.raises(steps.NotYet, match="behind its binary log, so hamgr waits for the master's disk"):
             made.promote(1)
 
 
@@ -135,7 +135,7 @@ def test_what_a_replica_has_written_itself_stands_for_nothing_that_it_has_receiv
     replica = crashed_with_unapplied(made, *INSERTS)
     replica.start()
     replica.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "SET server_id = 77", "CREATE TABLE app.more (id INT)")
-    with pytest.raises(steps.NotYet, match="the master's disk is awaited"):
+    with pytest.raises(steps.NotYet, match="hamgr waits for the master's disk"):
         made.promote(1)
 
 
@@ -200,7 +200,7 @@ def test_that_the_master_was_out_of_reach_is_no_reason_against_a_replica_that_wa
     replica.sql("STOP SLAVE")
     made.gone = {0}
     assert not made.tend(1).broken
-    assert made.promote(1).reason == "promoted db:1: it has all that was acknowledged"
+    assert made.promote(1).reason == "promoted db:1: it has every acknowledged write"
 
 
 def test_a_copy_that_was_made_across_a_switchover_knows_of_all_that_the_former_master_wrote(
@@ -269,7 +269,7 @@ def test_a_set_whose_record_is_lost_goes_on_from_its_master(databases: Databases
     made.gone = set(range(1, count))
     made.databases[0].start()
     for _ in range(2):
-        with pytest.raises(Refused, match="db:1 is awaited"):
+        with pytest.raises(Refused, match="waiting for db:1"):
             made.promote(0)
     for each in made.databases[1:]:
         each.start()
@@ -318,11 +318,11 @@ def begun_anew_beside_its_data(databases: Databases, written_since: int) -> Repl
 def test_data_of_another_history_stay_out_when_the_master_has_counted_further(databases: Databases) -> None:
     """They passed for a copy then, got the master's rows mixed in, and were promoted without the others."""
     made = begun_anew_beside_its_data(databases, len(INSERTS) + 20)
-    assert "another history" in made.tend(1).told
+    assert "transaction history differs" in made.tend(1).told
     assert (made.record.armed, made.databases[1].ids()) == (frozenset(), ROWS)
     made.databases[0].kill()
     made.gone = {0}
-    with pytest.raises(Refused, match="another history"):
+    with pytest.raises(Refused, match="transaction history differs"):
         made.promote(1)
 
 
@@ -334,7 +334,7 @@ def test_an_order_goes_back_to_data_of_another_history(databases: Databases, wri
         made.promote(1)
     assert made.promote(1, accepted_by="anna").lost == "what only db:0 has"
     assert made.databases[1].ids() == ROWS
-    assert "another history" in made.tend(0).told, "by its GTIDs it may look like a replica that lags"
+    assert "transaction history differs" in made.tend(0).told, "by its GTIDs it may look like a replica that lags"
 
 
 def test_a_copy_that_is_made_after_going_back_is_of_the_set(databases: Databases) -> None:
@@ -378,7 +378,7 @@ def test_an_order_does_not_go_back_to_less_than_another_instance_has(
     if not master_answers:
         made.databases[0].kill()
         made.gone = {0}
-    with pytest.raises(Refused, match="db:2 has all that it has, and more"):
+    with pytest.raises(Refused, match="db:2 is ahead of it"):
         made.promote(1, accepted_by="anna")
     assert made.promote(2, accepted_by="anna").lost == "what only db:0 has"
     wait_until(lambda: made.tend(1) and made.databases[1].ids() >= ROWS)
@@ -445,7 +445,7 @@ def test_an_unrelated_instance_keeps_no_replica_from_taking_over(databases: Data
     wait_until(lambda: made.tend(0) and not made.record.alone)
     made.databases[0].kill()
     made.gone = {0}
-    assert made.promote(2).reason == "promoted db:2: it has all that was acknowledged"
+    assert made.promote(2).reason == "promoted db:2: it has every acknowledged write"
 
 
 def led_by_the_second(databases: Databases) -> ReplicatedSet:
@@ -464,7 +464,7 @@ def lose_record_and_guess_the_second(made: ReplicatedSet) -> None:
     """All are down. 0 is started and refused, and then 1, which it takes for the master."""
     made.shared.value, made.copies, made.gone = {}, False, {1, 2}
     made.databases[0].start()
-    with pytest.raises(Refused, match="db:1 is awaited"):
+    with pytest.raises(Refused, match="waiting for db:1"):
         made.promote(0)
     made.databases[1].start()
     made.gone = {2}
@@ -490,7 +490,7 @@ def wrongly_guessed(databases: Databases, *, with_leftover: bool) -> ReplicatedS
 
 def test_a_master_that_was_guessed_waits_for_all_others(databases: Databases) -> None:
     made = wrongly_guessed(databases, with_leftover=False)
-    with pytest.raises(Refused, match="db:2 is awaited"):
+    with pytest.raises(Refused, match="waiting for db:2"):
         made.promote(1)
     made.promote(1, accepted_by="anna")
     made.databases[2].start()
@@ -519,9 +519,9 @@ def test_an_order_beside_a_guess_passes_to_the_real_master(databases: Databases,
     made.databases[lost].kill()
     made.databases[2].start()
     made.gone = {lost}
-    with pytest.raises(Refused, match=f"db:{lost} is awaited"):
+    with pytest.raises(Refused, match=f"waiting for db:{lost}"):
         made.promote(2)
-    with pytest.raises(Refused, match="db:2 has all that it has, and more") as refused:
+    with pytest.raises(Refused, match="db:2 is ahead of it") as refused:
         made.promote(named, accepted_by="anna")
     assert (refused.value.better, refused.value.has_more) == (2, True)
     assert made.promote(2, accepted_by="anna").lost == f"what only db:{lost} has"
@@ -586,7 +586,7 @@ def test_an_order_does_not_pass_to_a_lagging_replica_of_the_other_history(
         dump.run("LOCK TABLES app.t READ")
         made.databases[1].sql(*rows(range(200, 240)))
         made.demote(1)
-        with pytest.raises(StillApplying, match="db:2 may have more"):
+        with pytest.raises(StillApplying, match="db:2 may be ahead"):
             made.promote(0, accepted_by="anna")
     wait_until(lambda: 239 in made.databases[2].ids())
     assert made.promote(0, accepted_by="anna").lost == "what only db:1 and db:2 have"
@@ -601,9 +601,9 @@ def fails_over_to(made: ReplicatedSet, master: int, replica: int, left_behind: i
     made.gone = {master}
     if made.databases[left_behind].process is None:
         made.databases[left_behind].start()
-    with pytest.raises(Refused, match="that the set went on without"):
+    with pytest.raises(Refused, match="errant transactions"):
         made.promote(left_behind)
-    assert "it has all that was acknowledged" in made.promote(replica).reason
+    assert "it has every acknowledged write" in made.promote(replica).reason
     assert 300 in made.databases[replica].ids()
 
 
@@ -629,7 +629,7 @@ def test_a_former_replica_is_known_under_another_name_of_the_cluster(databases: 
     made.databases[0].sql(f"CHANGE MASTER TO MASTER_USER = '{replica_account('its former name')}'")
     made.databases[1].kill()
     made.gone = {1}
-    with pytest.raises(Refused, match="db:1 is awaited"):
+    with pytest.raises(Refused, match="waiting for db:1"):
         made.promote(0)
 
 
@@ -661,7 +661,7 @@ def test_nobody_is_promoted_in_whose_place_a_foreign_replica_has_acknowledged(da
     master.kill()
     made.gone = {0}
     assert not ROWS & replica.ids()
-    with pytest.raises(Refused, match=r"waiting for the disk of db:0.*a replica that is not of the set"):
+    with pytest.raises(Refused, match=r"waiting for the disk of db:0.*a replica outside the set"):
         made.promote(1)
 
 
@@ -849,7 +849,7 @@ def test_no_failover_goes_to_a_history_that_was_left_before_the_record_was_lost(
     made.gone = {1}
     with pytest.raises(Refused, match="db:0 is not promoted"):
         made.promote(0)
-    assert "it has all that was acknowledged" in made.promote(2).reason
+    assert "it has every acknowledged write" in made.promote(2).reason
     assert 300 in third.ids()
 
 

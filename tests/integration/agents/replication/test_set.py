@@ -65,7 +65,7 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
         check_successor(made.group(0), 1)
     made.databases[0].kill()
     made.gone.add(0)
-    with pytest.raises(NotYet, match=r"it had a replication filter.*the master's disk is awaited"):
+    with pytest.raises(NotYet, match=r"it had a replication filter.*hamgr waits for the master's disk"):
         made.promote(1)
 
 
@@ -129,7 +129,7 @@ def test_the_master_crashes_and_nothing_acknowledged_is_lost(databases: Database
         wait_until(lambda: len(writer.acknowledged) >= 200)
         made.databases[0].kill()
     made.gone = {0}
-    assert made.promote(1).reason == "promoted db:1: it has all that was acknowledged"
+    assert made.promote(1).reason == "promoted db:1: it has every acknowledged write"
     assert writer.acknowledged <= made.databases[1].ids()
     assert made.record.replaced[0].startswith("2@0-0-")
     written(made, 1, first=1_000_000)
@@ -186,7 +186,7 @@ def test_a_master_that_went_on_alone_gets_its_own_disk_back(databases: Databases
     made.gone = set()
     with pytest.raises(Refused, match="db:1 receives nothing from db:0, and lacks"):
         made.promote(1)
-    assert "db:0 goes on as the master" in made.promote(0).reason
+    assert "db:0 remains the master" in made.promote(0).reason
     made.settle()
     assert writer.acknowledged <= made.databases[0].ids() == made.databases[1].ids()
 
@@ -200,7 +200,7 @@ def test_a_replica_that_lags_makes_room_for_the_masters_disk(databases: Database
         writer = written(made, 0)
         made.databases[0].kill()
         made.gone = {0}
-        with pytest.raises(StillApplying, match="db:1 is still applying what it had received"):
+        with pytest.raises(StillApplying, match="db:1 is still applying its relay log"):
             made.promote(1, patient=False)
         made.databases[0].start()
         made.gone = set()
@@ -390,7 +390,7 @@ def test_a_switchover_whose_target_stalls_is_undone(databases: Databases) -> Non
     made.databases[1].sql("STOP SLAVE SQL_THREAD")
     written(made, 0)
     made.demote(0, handover_s=1.0)
-    with pytest.raises(Refused, match="db:1 has not caught up with db:0 in the time that there was") as refused:
+    with pytest.raises(Refused, match="db:1 has not caught up with db:0 in time") as refused:
         made.promote(1)
     assert refused.value.better == 0
     made.promote(0)
@@ -420,7 +420,7 @@ def test_a_frozen_master_acknowledges_nothing_once_it_was_replaced(databases: Da
     late = pymysql.connect(host="127.0.0.1", port=old.port, user="app", password="app", autocommit=True, read_timeout=2)
     old.signal(signal.SIGSTOP)
     made.bound_s = 0.5
-    with pytest.raises(Refused, match="nothing proves that it does not run any more"):
+    with pytest.raises(Refused, match="is not confirmed to be stopped"):
         made.promote(1)
     made.lost = {0}
     made.tend(1)
@@ -479,7 +479,7 @@ def test_what_root_writes_to_a_restarted_master_is_acknowledged_once_it_goes_on(
     replica.sql("STOP SLAVE IO_THREAD")
     master.start()
     answer = root_writes(master, -1)
-    assert "goes on as the master" in made.promote(0).reason
+    assert "remains the master" in made.promote(0).reason
     assert not answer.done()
     made.settle()
     answer.result(10)
@@ -639,7 +639,7 @@ def test_a_replica_that_cannot_get_on_from_the_masters_log_asks_for_a_copy(
     began = time.monotonic()
     wait_until(asks, 20, lambda: made.look(1))
     assert time.monotonic() - began >= 5, "a fault may pass"
-    assert "cannot get on from the master's binary log: " in str(made.tend(1))
+    assert "cannot continue from the master's binary log: " in str(made.tend(1))
 
 
 def test_an_errant_transaction_keeps_a_replica_out(databases: Databases) -> None:
@@ -651,7 +651,7 @@ def test_an_errant_transaction_keeps_a_replica_out(databases: Databases) -> None
 
 @pytest.mark.parametrize(
     ("writes", "why"),
-    [(False, "it has transactions of its own, up to 0-*-"), (True, "what it had received is not applied: ")],
+    [(False, "it has transactions of its own, up to 0-*-"), (True, "its relay log is not fully applied: ")],
 )
 def test_a_replica_with_transactions_of_its_own_keeps_no_other_from_being_promoted(
     databases: Databases, writes: bool, why: str
@@ -709,12 +709,10 @@ def test_a_replica_that_cannot_apply_what_it_has_received_is_promoted_by_order(d
     wait_until(lambda: not made.look(1).replication.sql)
     made.databases[0].kill()
     made.gone = {0}
-    with pytest.raises(Refused, match=r"what it had received is not applied: .*out-of-order sequence number"):
+    with pytest.raises(Refused, match=r"its relay log is not fully applied: .*out-of-order sequence number"):
         made.promote(1)
     promoted = made.promote(1, accepted_by="anna")
-    assert (
-        "at the request of anna, who accepts to lose what it has not applied: what it had received" in promoted.reason
-    )
+    assert "at the request of anna, who accepts losing its unapplied transactions: its received" in promoted.reason
     assert promoted.lost
 
 
@@ -743,7 +741,7 @@ def test_servers_that_speak_oracles_sql_switch_over_and_fail_over(databases: Dat
     made.settle()
     made.databases[1].kill()
     made.gone = {1}
-    assert "it has all that was acknowledged" in made.promote(0).reason
+    assert "it has every acknowledged write" in made.promote(0).reason
     assert "SQL syntax" not in made.databases[0].log  # of its init file
 
 
@@ -756,7 +754,7 @@ def test_a_master_says_why_it_is_alone_now(databases: Databases) -> None:
     assert "acknowledges alone: db:0 is stopped" in str(made.tend(1))
     made.databases[0].start()
     made.gone = set()
-    assert "acknowledges alone: db:0 does not follow the master yet" in str(made.tend(1))
+    assert "acknowledges alone: db:0 does not replicate from the master yet" in str(made.tend(1))
 
 
 def test_a_master_that_never_acknowledges_alone_says_that_its_writes_wait(databases: Databases) -> None:
@@ -905,7 +903,9 @@ def test_a_record_that_was_restored_does_not_say_who_takes_writes(databases: Dat
     """The master on record would have been promoted, beside the one that was, or without what it lacked."""
     made = started(databases, 3)
     restored(made)
-    with pytest.raises(Refused, match="since the record of the set is older than its servers: db:1 takes writes"):
+    with pytest.raises(
+        Refused, match="since the set's record in etcd is older than the servers' data: db:1 takes writes"
+    ):
         made.promote(0)
     assert made.look(0).read_only
     tend_master(made.group(1), made.since)
@@ -920,12 +920,12 @@ def test_after_a_restored_record_whoever_was_the_master_is_promoted(databases: D
     for each in made.databases:
         each.kill()
         each.start()
-    with pytest.raises(Refused, match="is older than its servers") as refused:
+    with pytest.raises(Refused, match="is older than the servers' data") as refused:
         made.promote(0)
     assert refused.value.better == 1
     states = [made.tend(1), made.tend(2)]
     assert [isinstance(state, State) and state.fit for state in states] == [True, False]
-    with pytest.raises(Refused, match="db:2 and db:0 have both followed another instance"):
+    with pytest.raises(Refused, match="db:2 and db:0 have both replicated from another instance"):
         made.promote(2)
     made.promote(1)
     made.settle()
@@ -997,7 +997,7 @@ def test_writes_do_not_wait_for_a_replica_whose_pod_is_deleted(
 
     def locate(number: int) -> Login:
         if number:
-            raise error("db:1 cannot be asked")
+            raise error("db:1 cannot be queried")
         return made.locate(number)
 
     tend_master(replace(made.group(0), locate=locate, terms=replace(made.terms, patience_s=600)), made.since)
@@ -1038,7 +1038,7 @@ def test_a_replica_that_is_written_to_in_the_middle_of_a_switchover_is_promoted_
     with pytest.raises(Refused, match="db:1 has transactions that db:0 never had, up to 0-2-3") as refused:
         made.promote(1)
     assert (refused.value.better, made.record.master, made.look(1).read_only) == (0, 0, True)
-    assert "goes on as the master" in made.promote(0).reason
+    assert "remains the master" in made.promote(0).reason
     made.demote(0)
     assert "at the request of anna, though it has transactions that db:0" in made.promote(1, accepted_by="anna").reason
 
@@ -1065,4 +1065,4 @@ def test_the_password_of_hamgrs_account_is_changed_as_the_docs_say_and_nobody_is
     made.databases[0].sql(new.replace("%", host))
     wait_until(lambda: not lets_in("secret"))
     made.demote(0)
-    assert made.promote(1).reason == "promoted db:1: it has all that db:0 has written"
+    assert made.promote(1).reason == "promoted db:1: it has every transaction of db:0"

@@ -16,7 +16,7 @@ from hamgr_agents.replication.promotion import Refused
 pytestmark = [*needs_mariadb, pytest.mark.skipif(not shutil.which("mariadb-backup"), reason="no mariadb-backup here")]
 Databases = Callable[[int], list[Database]]
 EARLIER, LATER = range(1, 10), range(10, 15)
-REFUSED = r"db:0 lacks what it has had, up to 0-\*-\d+, .*accept-loss"
+REFUSED = r"db:0 has lost transactions, up to 0-\*-\d+, .*accept-loss"
 
 
 def with_earlier_rows(databases: Databases) -> ReplicatedSet:
@@ -89,7 +89,7 @@ def test_the_order_chooses_between_the_earlier_data_and_the_later(
     made = set_back(databases, monkeypatch, how)
     made.databases[1].start()
     made.gone = set()
-    assert made.tend(1).told == "the master's data were set back"
+    assert made.tend(1).told == "the master's data was restored to an earlier state"
     for number in (0, 1):
         with pytest.raises(Refused, match=REFUSED) as refused:
             made.promote(number)
@@ -187,9 +187,9 @@ def test_both_disks_are_set_back_to_before_a_switchover(databases: Databases, ch
         each.restore()
         each.start()
     for number in (1, 0):
-        with pytest.raises(Refused, match="db:1 lacks what it has had"):
+        with pytest.raises(Refused, match="db:1 has lost transactions"):
             made.promote(number)
-    assert "what the set has had up to" in made.promote(chosen, accepted_by="anna").lost
+    assert "the set's transactions up to" in made.promote(chosen, accepted_by="anna").lost
 
 
 def test_an_order_tells_of_a_filter(databases: Databases, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -200,7 +200,7 @@ def test_an_order_tells_of_a_filter(databases: Databases, monkeypatch: pytest.Mo
     write_for_a_minute(made, monkeypatch)
     first.restore()
     first.start()
-    assert "its filter has left out" in made.promote(1, accepted_by="anna").lost
+    assert "its replication filter skipped" in made.promote(1, accepted_by="anna").lost
 
 
 @pytest.mark.long

@@ -51,7 +51,7 @@ def refused(pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch) -> tupl
     """The agent after a switchover to db:1 was undone, and the context of its next monitor."""
 
     def refuse(*_: object, **__: object) -> None:
-        raise Refused("db:1 has not caught up with db:0 in the time that there was: db:0 goes on", 0)
+        raise Refused("db:1 has not caught up with db:0 in time: db:0 remains the master", 0)
 
     agent = ReplicatedMariaDbAgent()
     monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", refuse)
@@ -332,7 +332,7 @@ def test_an_error_that_is_seen_twice_with_hours_or_another_leader_between_has_no
     def lasts_s(after_s: float) -> float:
         now[0] += after_s
         agent: Any = registry.get("mariadb-replicated")
-        return float(agent._since("db:1 cannot read on", True))
+        return float(agent._since("db:1 cannot continue replicating", True))
 
     assert [lasts_s(0), lasts_s(4), lasts_s(3600), lasts_s(4)] == [0, 4, 0, 4]
     registry.begin_term()
