@@ -23,8 +23,12 @@ setup: ## install Debian packages and the virtual environment
 setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
 	@tools/setup-real
 
+ifneq ($(filter classic,$(SET)),)
+demo: demo-$(SET)
+else
 demo: $(SETUP_BACK_END) ## measure MariaDB's outage in eight faults (SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.demo $(BACK_END) $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
+endif
 
 # What tests alone want: Debian's fence agents, etcd's own command line, a browser, a systemd in a container.
 setup-tests:
@@ -39,7 +43,7 @@ test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two co
 test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-tests ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
+test-long: setup-tests setup-classic ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
 
@@ -122,3 +126,20 @@ bench-scheduler: setup ## compare the scheduler with crm_simulate: process time,
 bench-at-rest: ## compare idle CPU time, memory and `hamgr status` with Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
 	@tools/setup corosync:corosync pacemakerd:pacemaker
 	@$(BIN)/python bench/at_rest.py $(BENCH_ARGS)
+
+.PHONY: setup-classic demo-classic campaign-classic campaign-classic-bugs bench-classic
+setup-classic:
+	@tools/setup ocf-tester:resource-agents modprobe:kmod fuser:psmisc
+
+demo-classic: setup-classic ## the same as `make demo SET=classic`: shared disk, virtual IP and MariaDB by OCF agents, without Kubernetes (root)
+	@$(BIN)/python -m hamgr_sandbox.classic.demo $(DEMO_ARGS)
+
+campaign-classic: setup-classic ## N (20) random fault schedules on that pair, auditing its address, disk and rows (FIRST=123 N=1 repeats one)
+	@$(BIN)/python -m hamgr_sandbox.classic.campaign --count $(or $(N),20) --first $(or $(FIRST),1) $(CAMPAIGN_ARGS)
+
+campaign-classic-bugs: setup-classic ## one deliberate bug for each of those audits
+	@$(BIN)/python -m hamgr_sandbox.classic.bugs $(BUG)
+
+bench-classic: setup-classic ## a host crash in that pair, under hamgr and under Pacemaker (root; installs Pacemaker and Corosync)
+	@tools/setup corosync:corosync pacemakerd:pacemaker
+	@$(BIN)/python bench/classic_pair.py $(BENCH_ARGS)

@@ -75,3 +75,10 @@ kubernetes:
 
 # alerts:                        # alert programs that this node may run (docs/alerts.md)
 #   directories: [/etc/hamgr/alerts]
+
+# executor:                      # what hamgr-execd runs on this node, as root (docs/local-resources.md)
+#   agents: []                   # such as ocf:heartbeat:IPaddr2 or systemd:nginx; empty: the executor is off
+#   ocf-root: /usr/lib/ocf
+#   init-dir: /etc/init.d
+#   runtime-dir: /run/hamgr-execd
+#   state-dir: /var/lib/hamgr-execd

@@ -9,6 +9,7 @@ import click
 
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
+from hamgr.cib.local_agents import is_local_name
 from hamgr.cli.completion import AGENT
 from hamgr.cli.exits import CommandError
 from hamgr.cli.output import TEXT, as_document, output_option
@@ -16,17 +17,21 @@ from hamgr.cli.render.table import table
 from hamgr.cli.screen import fitted
 from hamgr.executor.metadata import Metadata, Parameter
 from hamgr.executor.registry import Registry
+from hamgr.local.catalog import Catalog, NoMetadata
 
 
 @click.command()
 @click.argument("name", required=False, default="", shell_complete=AGENT)
 @output_option("xml")
 def agents(name: str, output: str) -> int:
-    """List the resource agents of this machine, or describe one: its parameters and actions. xml: OCF metadata."""
-    registry = Registry()
-    if name and name not in registry.names():
-        raise CommandError(unknown("agent", name, registry.names()), Exit.NO_OBJECT)
-    found = {each: registry.get(each).metadata for each in ([name] if name else registry.names())}
+    """List the resource agents of this machine, or describe one: its parameters and actions. xml: OCF metadata.
+
+    NAME can be ocf:PROVIDER:TYPE, systemd:UNIT or lsb:NAME. `ocf`, `ocf:PROVIDER` and `lsb` list what is installed.
+    """
+    if name and (listed := [each for each in Catalog().list_names() if each.startswith(f"{name}:")]):
+        click.echo("\n".join(listed) if output in (TEXT, "xml") else as_document(listed, output))
+        return Exit.OK
+    found = _read_metadata(name)
     if output == "xml":
         click.echo("".join(metadata.to_xml() for metadata in found.values()), nl=False)
     elif output != TEXT:
@@ -36,6 +41,18 @@ def agents(name: str, output: str) -> int:
     else:
         click.echo(table((each, metadata.shortdesc) for each, metadata in found.items()))
     return Exit.OK
+
+
+def _read_metadata(name: str) -> dict[str, Metadata]:
+    if is_local_name(name):
+        try:
+            return {name: Catalog().read_metadata(name)}
+        except NoMetadata as error:
+            raise CommandError(str(error), Exit.NO_OBJECT) from None
+    registry = Registry()
+    if name and name not in registry.names():
+        raise CommandError(unknown("agent", name, registry.names()), Exit.NO_OBJECT)
+    return {each: registry.get(each).metadata for each in ([name] if name else registry.names())}
 
 
 def _described(name: str, metadata: Metadata) -> Iterator[str]:

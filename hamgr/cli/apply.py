@@ -17,6 +17,7 @@ from hamgr.cli.cluster_file import name_of, problems_in, read_cluster_file, read
 from hamgr.cli.connection import Target, fence_programs, open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask
+from hamgr.cli.local_agents import check_local_parameters, check_proofs
 from hamgr.clusterfile.load import ClusterFile
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
 @click.option(
     "--ask-agents",
     is_flag=True,
-    help="Also validate the fence devices' parameters against the metadata of this machine's fence agents.",
+    help="Also validate parameters against the metadata of this machine's fence agents and OCF agents.",
 )
 @click.option(
     "--ask-cluster",
@@ -41,7 +42,9 @@ def verify(ctx: click.Context, file: Path, ask_agents: bool, ask_cluster: bool, 
     """Check a cluster file without changing anything, and without running anything that it names."""
     cluster_file, text = read_cluster_file(file)
     check_disks(cluster_file, file)
+    check_proofs(cluster_file, file)
     asked = check_agents(cluster_file, file, fence_programs(target(ctx))) if ask_agents else []
+    asked += check_local_parameters(cluster_file, file) if ask_agents else []
     asked += check_cluster(text, file, target(ctx)) if ask_cluster else []
     for note in (*asked, *notes(cluster_file)):
         click.echo(note, err=True)

@@ -16,6 +16,7 @@ from hamgr.cli.checks import check_disks, notes, removed_in_use, require_name
 from hamgr.cli.cluster_file import problems_in, read_valid
 from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
+from hamgr.cli.local_agents import check_local_parameters
 from hamgr.cli.output import TEXT, as_document
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.revisions import require_ours, stale, write
@@ -104,6 +105,7 @@ def check_file(change: Change) -> ClusterFile:
     check_disks(cluster_file, Path(change.name))
     if unrunnable := find_unrunnable(cluster_file):
         raise CommandError(problems_in(Path(change.name), unrunnable), Exit.CONFIG)
+    check_local_parameters(cluster_file, Path(change.name))
     return cluster_file
 
 

@@ -24,7 +24,8 @@ from hamgr.cli.render.config import operation
 from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.table import table
 from hamgr.cli.status import fetch
-from hamgr.clusterfile.agents import name_of
+from hamgr.clusterfile.agents import name_of, registry_name
+from hamgr.masking import is_secret_name
 from hamgr.planner.preview import roles_of
 
 _SECRET = "***"
@@ -137,9 +138,11 @@ def _params(primitive: Primitive, live: Live) -> dict[str, str]:
     from hamgr.executor.registry import Registry, UnknownAgent
 
     try:
-        metadata = Registry().get(primitive.agent.type).metadata
+        metadata = Registry().get(registry_name(primitive.agent)).metadata
     except UnknownAgent:
-        return configured.parameters(primitive)
+        return {
+            name: _SECRET if is_secret_name(name) else value for name, value in configured.parameters(primitive).items()
+        }
     private = {parameter.name for parameter in metadata.parameters if parameter.private}
     given = configured.parameters(primitive).items()
     return {name: _SECRET if name in private else value for name, value in given}

@@ -77,6 +77,7 @@ class NodeView:
     silent_s: float | None = None
     heard: bool = False
     renewed: bool = False
+    executor: bool | None = None  # on a node without a kubelet: whether its executor holds its lease; None: it has none
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +103,8 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
     """Give a node's standing from its last one and what is seen of it now."""
     if view.member and not view.silent and (before is not MembershipState.FENCED or view.cleared):
         return MembershipState.MEMBER
+    if view.executor is not None and before in UP:
+        return _judge_by_executor(before, view, limits)
     alive = _alive(view, limits)
     match before:
         case MembershipState.MEMBER:
@@ -125,6 +128,15 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
             return MembershipState.KUBELET if alive and view.cleared else MembershipState.FENCED
         case MembershipState.LOST:
             return MembershipState.KUBELET if alive and view.renewed else MembershipState.LOST
+
+
+def _judge_by_executor(before: MembershipState, view: NodeView, limits: Limits) -> MembershipState:
+    """While hamgrd restarts, the executor takes the kubelet's place as the node's sign of life."""
+    if view.silent:
+        return MembershipState.LOST
+    if view.executor and (view.left or not view.promised):
+        return MembershipState.KUBELET
+    return MembershipState.LOST if limits.settled else before
 
 
 def _alive(view: NodeView, limits: Limits) -> bool:

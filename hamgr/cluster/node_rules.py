@@ -13,6 +13,7 @@ TAINTED = "tainted"
 ABSENT = "absent"
 NO_DRIVER = "no-driver"
 NO_KUBELET = "no-kubelet"
+NO_EXECUTOR = "no-executor"
 BEING_FENCED = "being-fenced"
 CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
 INCOMPLETE = "incomplete"  # only a part of the clone instance that it must be with can run there

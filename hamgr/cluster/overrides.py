@@ -17,6 +17,7 @@ from hamgr.cib.typed import checked
 from hamgr.cluster.tree import tree, whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
+UTILIZATION_PREFIX = "utilization."  # in `Overrides.resources`: a utilization that an agent has set
 _OF_A_SWITCHOVER = ("switchover", "accept_loss", "successor")
 
 
@@ -256,7 +257,9 @@ class Overrides:
                 return self._primitive(resource)
 
     def _primitive(self, primitive: Primitive) -> Primitive:
-        return replace(primitive, meta=_before(primitive.meta, self.resources.get(primitive.id, {})))
+        meta = dict(self.resources.get(primitive.id, {}))
+        used = {k.removeprefix(UTILIZATION_PREFIX): meta.pop(k) for k in list(meta) if k.startswith(UTILIZATION_PREFIX)}
+        return replace(primitive, meta=_before(primitive.meta, meta), utilization=_before(primitive.utilization, used))
 
     # --- etcd --------------------------------------------------------------------------------------------------------
 

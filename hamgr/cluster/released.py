@@ -91,6 +91,8 @@ class _Found:
         """None: where it writes to is not known."""
         entry = self._entries.get(primitive.id)
         known: list[Instance] = [primitive] if entry is None or entry.started is None else [primitive, entry.started]
+        if any(holdings_of(one).outlives_disks for one in known):
+            return None
         if capabilities_of(self._agents, primitive.agent).runs_nothing:
             return set()
         if any(holds_disk(self._agents, one) for one in known):

@@ -134,3 +134,20 @@ def _has_date(part: object) -> bool:
 def attributes_of(node: Node) -> dict[str, str]:
     """A node's permanent attributes."""
     return {name: value for nvset in reversed(node.attributes) for name, value in nvset.pairs}
+
+
+def flatten(nvsets: tuple[NvSet, ...]) -> dict[str, str]:
+    """Merge sets without regard to rules. The first value of a name counts."""
+    return {name: value for nvset in reversed(nvsets) for name, value in nvset.pairs}
+
+
+def list_ancestry(cib: Cib, name: str) -> list[Resource]:
+    """Return a resource, then its group and its clone. Empty if it is not configured."""
+    top = whole_of(cib, name)
+    parts = () if top is None else tree(top)
+    return [part for part in parts if any(each.id == base_of(name) for each in tree(part))][::-1]
+
+
+def inherit_meta(cib: Cib, name: str) -> dict[str, str]:
+    """Return a resource's meta-attributes, with those of its parents and the defaults."""
+    return flatten((*(nvset for part in list_ancestry(cib, name) for nvset in part.meta), *cib.rsc_defaults))

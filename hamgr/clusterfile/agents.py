@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from hamgr.api.status import CLIENTS, DISK, REPLICA
 from hamgr.cib import model
+from hamgr.cib.local_agents import is_local, is_local_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,9 +95,9 @@ def able(agents: Agents, capability: Callable[[Capabilities], bool]) -> str:
 
 
 def why_not_run(agents: Agents, agent: model.Agent) -> str:
-    """Why hamgr cannot run another cluster manager's agent, and what to write instead; empty for one of its own."""
+    """Why hamgr cannot run another cluster manager's agent, and what to write instead; empty if it can."""
     name = name_of(agent)
-    if ":" not in name:
+    if ":" not in name or (is_local_name(name) and name != "ocf:pacemaker:remote"):
         return ""
     instead = able(agents, lambda can: agent.type in can.replaces)
     advice = f"its counterpart is the agent {instead}" if instead else "write an agent, or run it as a pod"
@@ -117,3 +118,8 @@ def name_of(agent: model.Agent) -> str:
     if (agent.standard, agent.provider) == ("ocf", "hamgr"):
         return agent.type
     return ":".join(part for part in (agent.standard, agent.provider, agent.type) if part)
+
+
+def registry_name(agent: model.Agent) -> str:
+    """The name by which `Registry` and operations know an agent."""
+    return name_of(agent) if is_local(agent) else agent.type

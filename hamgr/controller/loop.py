@@ -17,7 +17,7 @@ from hamgr.controller.busy import BusyLoop
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Event, KubeChanged, Vacancy
 from hamgr.controller.execution.waiting import AWAITED
-from hamgr.controller.nodes.leader_choice import has_freer
+from hamgr.controller.nodes.leader_choice import has_freer, has_idle_executor
 from hamgr.controller.session import LeaderSession, Loop
 from hamgr.controller.settings import ControllerSettings
 from hamgr.fencer.history import EtcdRecords
@@ -26,6 +26,7 @@ from hamgr.fencer.records import FenceRecord
 from hamgr.kube.errors import KubeError
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Kind, Obj
+from hamgr.local.protocol import PRESENT
 from hamgr.store.errors import Deposed, StoreUnavailable
 from hamgr.store.format import UnsupportedFormat, check_format
 from hamgr.store.leadership import DEFAULT_TTL_S, RENEWALS_PER_TTL, Leadership
@@ -274,7 +275,9 @@ class Controller:
     def _are_freer(self, others: set[str]) -> bool:
         """Whether the daemon of one of these nodes had better lead. A blind one would not take the place, which would
         go round among the others. One whose kubelet does not work is free because it was fenced."""
-        if self._deps.cache is None or self._deps.cache.seen_for_s(POD) < _REST_S:
+        if self._deps.cache is None:
+            return has_idle_executor(self._settings.node, others, self._deps.store.read(PRESENT))
+        if self._deps.cache.seen_for_s(POD) < _REST_S:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
         node = self._settings.node

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from hamgr.cluster.state import ClusterState
 from hamgr.controller.apart import BackgroundPlanner
+from hamgr.controller.nodes.executors import Executors
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.state.cluster import Cluster
@@ -39,3 +40,4 @@ class Parts:
     clock: Callable[[], float]
     now: Callable[[], float]
     wake: Callable[[], None] = lambda: None  # has a round made; for any thread
+    executors: Executors = field(default_factory=Executors)

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 import platform
+import re
 from pathlib import Path
 from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field
 
 from hamgr.alerts.directories import Directories
+from hamgr.cib.local_agents import is_local_name
 from hamgr.clusterfile.complaints import validated
 from hamgr.clusterfile.options import duration_ms
 from hamgr.clusterfile.source import ConfigError, read_yaml
-from hamgr.clusterfile.values import DNS_LABEL, DNS_NAME, DnsLabel, DnsName, Duration, Section, wrong
+from hamgr.clusterfile.values import DNS_LABEL, DNS_NAME, DnsLabel, DnsName, Duration, Section, Value, wrong
 from hamgr.fencer.devices.programs import Programs
 from hamgr.kube.connection import KubeConfig
 from hamgr.store.config import StoreConfig
@@ -90,7 +92,7 @@ class KubernetesSection(DaemonSection):
     """How to reach the API server; with nothing set, the pod's service account or ~/.kube/config."""
 
     enabled: bool = True
-    """Whether there is a Kubernetes cluster; without one only agents work that need none (`dummy`)."""
+    """Whether there is a Kubernetes cluster; without one, only local resources and `dummy` run."""
     kubeconfig: Path | None = None
     """The kubeconfig file. Default: $KUBECONFIG, the pod's service account, ~/.kube/config."""
     context: str = ""
@@ -197,6 +199,46 @@ class AlertsSection(DaemonSection):
     """Programs in these directories may be run as alerts, and files there may hold webhooks' URLs."""
 
 
+def _local_agent(name: str) -> str:
+    if not is_local_name(name):
+        raise wrong(f"'{name}': write ocf:PROVIDER:TYPE, systemd:UNIT or lsb:NAME, without wildcards")
+    return name
+
+
+def _pattern(text: str) -> str:
+    try:
+        re.compile(text)
+    except re.error as error:
+        raise wrong(f"'{text}' is no regular expression: {error}") from None
+    return text
+
+
+class AllowedAgent(Section):
+    """With `params`, only those parameters may be set, and each must match its regular expression in full."""
+
+    agent: Annotated[str, AfterValidator(_local_agent)]
+    params: dict[str, Annotated[Value, AfterValidator(_pattern)]] | None = None
+
+
+def _expand_name(value: object) -> object:
+    return {"agent": value} if isinstance(value, str) else value
+
+
+class ExecutorSection(DaemonSection):
+    """What hamgr-execd may run on this node, as root (docs/local-resources.md)."""
+
+    agents: tuple[Annotated[AllowedAgent, BeforeValidator(_expand_name)], ...] = ()
+    """The allowed agents and units: each a name, or `{agent, params}`. Without any, the executor is off."""
+    ocf_root: AbsolutePath = Path("/usr/lib/ocf")
+    """OCF agents are below its resource.d."""
+    init_dir: AbsolutePath = Path("/etc/init.d")
+    """The directory of LSB init scripts."""
+    runtime_dir: AbsolutePath = Path("/run/hamgr-execd")
+    """For its socket, its locks and its list of running instances."""
+    state_dir: AbsolutePath = Path("/var/lib/hamgr-execd")
+    """For the helper commands that agents call."""
+
+
 class HeartbeatsSection(DaemonSection):
     """Heartbeats between the hamgrds, which detect a silent node before its lease expires."""
 
@@ -244,6 +286,7 @@ class Settings(DaemonSection):
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
     alerts: AlertsSection = Field(default_factory=AlertsSection)
+    executor: ExecutorSection = Field(default_factory=ExecutorSection)
     workers: Annotated[int, Field(ge=1, le=256)] = 32
     """Maximum number of concurrent agent actions."""
     boot_id_file: Path = BOOT_ID

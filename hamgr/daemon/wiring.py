@@ -18,6 +18,7 @@ from hamgr.alerts.sender import AlertSender
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.loop import Controller
 from hamgr.controller.settings import ControllerSettings
+from hamgr.daemon.declaration import declare_executor
 from hamgr.daemon.drill import Crash
 from hamgr.daemon.heartbeats import Heartbeats, open_sockets
 from hamgr.daemon.host import DiskWatch, HostReporter, KubeletWatch
@@ -145,6 +146,7 @@ def _build(
     member = Member(store, info)
     if bound is None:
         stand_down(store, guard_options(settings, base, boot_id))
+    declare_executor(store, settings, boot_id)
     member.join()
     undo.append(member.leave)
     if bound is not None:
@@ -283,8 +285,14 @@ def _fence_ourselves(
     sight: _Sight | None,
     undo: list[Callable[[], None]],
 ) -> None:
-    if sight is None:
-        raise SettingsError("self-fencing needs Kubernetes to identify the processes of managed pods")
+    no_pods = Sights(set, lambda: True, lambda _condemned: set(), lambda: None, set)
+    sights = no_pods if sight is None else _watch_pods(settings, store, sight)
+    fence = SelfFence(bound, options, seconds(settings.times.member_ttl), member, store, sights)
+    undo.append(fence.stop)
+    fence.start()
+
+
+def _watch_pods(settings: Settings, store: Store, sight: _Sight) -> Sights:
     node, cache, kube = settings.node, sight.cache, sight.kube
 
     def here() -> list[Obj]:
@@ -299,10 +307,7 @@ def _fence_ourselves(
         return cache.synced and cache.staleness_s(POD) < seconds(settings.times.api_stale)
 
     instances = Instances(here, settings.cluster, store)
-    sights = Sights(instances.uids, fresh, living, instances.judge, instances.others)
-    fence = SelfFence(bound, options, seconds(settings.times.member_ttl), member, store, sights)
-    undo.append(fence.stop)
-    fence.start()
+    return Sights(instances.uids, fresh, living, instances.judge, instances.others)
 
 
 def _controller(
@@ -425,6 +430,8 @@ class _FencerFactory:
             entry = self._store.get(PROMISES + target.node)
             promise = Promise.from_json(None if entry is None else entry.value)
         except (StoreError, ValueError):
+            return False
+        if target.local and not promise.resets:
             return False
         return target.self_fence_s is not None and promise.is_as_good_as(target.self_fence_s, target.member_ttl_s)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from importlib.metadata import EntryPoint, entry_points
 
+from hamgr.cib.local_agents import is_local_name
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.executor.agent import Agent
 from hamgr.executor.removed_api import find_removed_call
@@ -24,6 +25,8 @@ class Registry:
         self._loaded: dict[str, Agent] = dict(agents or {})
         self._found: dict[str, EntryPoint] = {point.name: point for point in entry_points(group=GROUP)}
         self._lock = threading.Lock()
+        self.make_local: Callable[[str], Agent] | None = None
+        """Set by a leader: makes the stand-in for an agent that runs on its resource's node."""
 
     def names(self) -> tuple[str, ...]:
         """The names of all agents, sorted."""
@@ -31,6 +34,8 @@ class Registry:
 
     def get(self, name: str) -> Agent:
         """The agent of that name. Raises UnknownAgent."""
+        if self.make_local is not None and is_local_name(name):
+            return self.make_local(name)
         with self._lock:
             if name not in self._loaded:
                 self._loaded[name] = self._load(name)

@@ -16,6 +16,7 @@ from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord, Pattern, PodRef, Target, VolumeRef
 from hamgr.fencer.seen import AttachmentSeen, NodeSeen, PodSeen, RivalSeen
 from hamgr.kube import nodes, parked, pods, volumes
+from hamgr.kube.absent import is_absent
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
@@ -65,6 +66,8 @@ class Discovery:
 def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
     """Find the target's pods, volumes and attachments. Raises KubeError."""
     node = see_node(kube, target.node)
+    if is_absent(kube) and not (target.claims or target.patterns or target.pods):
+        return Discovery(node)
     on_node = pods.on_node(kube, target.node)
     chosen = [pod for pod in on_node if _is_target(pod, target, cluster)]
     finder = _VolumeFinder(kube, target)
@@ -118,7 +121,7 @@ def pod_ref(pod: Mapping[str, Any]) -> PodRef:
 def see_node(kube: Kube, name: str) -> NodeSeen:
     """The Node object in short; `exists` is False when there is none."""
     try:
-        return node_seen(kube.get(NODE.path(name)))
+        return NodeSeen(exists=False) if is_absent(kube) else node_seen(kube.get(NODE.path(name)))
     except NotFound:
         return NodeSeen(exists=False)
 

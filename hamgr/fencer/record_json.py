@@ -85,6 +85,7 @@ def _target(value: Mapping[str, Any]) -> Target:
     plain["homes"] = None if homes is None else tuple((str(ns), str(resource)) for ns, resource in homes)
     plain["planned"] = tuple((str(ns), str(claim)) for ns, claim in plain.get("planned") or ())
     plain["together"] = tuple(tuple(map(str, each)) for each in plain.get("together") or ())
+    plain["local"] = tuple(plain.get("local") or ())
     plain["patterns"] = _many(Pattern, plain.get("patterns"))
     stay = plain.get("parked_may_stay")
     plain["parked_may_stay"] = None if stay is None else tuple(str(name) for name in stay)

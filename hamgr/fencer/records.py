@@ -130,6 +130,8 @@ class Target:
     homes: tuple[tuple[str, str], ...] | None = None
     planned: tuple[tuple[str, str], ...] = ()
     together: tuple[tuple[str, ...], ...] = ()
+    local: tuple[str, ...] = ()  # resources with an address or processes, for which the node must be proved off
+    only_kills: bool = False  # the node's self-fencing kills pods, and does not reset it
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,10 @@ def no_kube() -> Kube:
     return cast("Kube", _Absent())
 
 
+def is_absent(kube: object) -> bool:
+    return isinstance(kube, _Absent)
+
+
 class _Absent:
     def __getattr__(self, name: str) -> Callable[..., NoReturn]:
         def ask(*_args: object, **_options: object) -> NoReturn:

@@ -94,6 +94,11 @@ class Leadership:
         return self._token
 
     @property
+    def lease(self) -> int:
+        """The lease of the leader key, for other keys that must end with this term."""
+        return self._lease
+
+    @property
     def deadline(self) -> float:
         """Monotonic time until which we may act as the leader."""
         return self._sent + self._ttl_s - self._margin_s

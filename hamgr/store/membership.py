@@ -87,12 +87,13 @@ class Promise:
     self_fence: float
     ttl_s: float
     boot_id: str
+    resets: bool = False  # by a watchdog, which also ends addresses and processes outside pods
 
     @classmethod
     def from_json(cls, value: Any) -> Promise:
         """Read the key's value; unknown fields are skipped. Raises ValueError."""
         try:
-            return checked(cls(value["self_fence"], value["ttl_s"], value["boot_id"]))
+            return checked(cls(value["self_fence"], value["ttl_s"], value["boot_id"], value.get("resets", False)))
         except (TypeError, KeyError, ValueError) as error:
             raise ValueError(f"not a promise: {error}") from None
 

@@ -35,6 +35,8 @@ def check(options: Options) -> None:
         raise SandboxError(f"there is no kubeconfig {options.kubeconfig}", Exit.CONFIG)
     if options.kubernetes not in BACK_ENDS:
         raise SandboxError(f"unknown back end {options.kubernetes!r}: choose {' or '.join(BACK_ENDS)}", Exit.USAGE)
+    if (options.classic or options.has_executor) and os.geteuid():
+        raise SandboxError("local resources need root, for addresses and mounts", Exit.NO_PERMISSION)
     if options.real:
         if options.kubeconfig:
             raise SandboxError("--kubernetes real starts its own cluster: leave out --kubeconfig", Exit.USAGE)
@@ -72,6 +74,8 @@ class BringUp:
         else:
             Network(addresses.sandbox_id(self._layout.root), plan).up()
         members = [] if options.etcd_endpoints else plan_members(options.etcd_members, plan.host)
+        if options.classic:
+            members = plane.list_classic_members(plan, options.nodes)
         etcd = tuple(member.endpoint for member in members) or _as_urls(options.etcd_endpoints)
         port = free_port(plan.host, _API_PORT)
         api = _server_of(Path(options.kubeconfig)) if options.kubeconfig else f"https://{plan.host}:{port}"
@@ -128,7 +132,9 @@ class BringUp:
             services += plane.etcd_services(self._layout, binary, members, control.logs)
             version = ".".join(map(str, binary.version))
             self._report(f"started etcd {version} ({binary.path}): {' '.join(record.etcd)}")
-        if record.options.real:
+        if record.options.classic:
+            del services[1:]  # the other members run on the nodes
+        elif record.options.real:
             services += real_control.prepare_services(self._layout, record, control.logs)
             self._report(f"started a real Kubernetes control plane: {record.api}")
         elif not record.options.kubeconfig:
@@ -136,7 +142,8 @@ class BringUp:
             services.append(plane.api_service(self._layout, record.plan.host, port, control.logs, more))
             services.append(plane.controllers_service(record, control.logs))
             self._report(f"started a stand-in Kubernetes API server and controllers: {record.api}")
-        services += plane.storage_services(self._layout, record, control.logs)
+        if not record.options.classic:
+            services += plane.storage_services(self._layout, record, control.logs)
         self._layout.disks.mkdir(exist_ok=True)
         if record.relays:
             cables = control.home / "cables.json"

@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from hamgr.api.exits import Exit
-from hamgr_sandbox import plane, processes
+from hamgr_sandbox import node_files, plane, processes
 from hamgr_sandbox.addresses import MAX_NODES
 from hamgr_sandbox.disks import DiskStore
 from hamgr_sandbox.errors import SandboxError
@@ -44,7 +44,7 @@ class Host(Machine):
 
     def start(self) -> None:
         """Boot it: a new boot id, its cable as it was. Returns at once. Idempotent."""
-        with self._power():
+        with self.hold_power():
             if not self.process():
                 self._switch_on()
 
@@ -66,7 +66,10 @@ class Host(Machine):
                 hostname=self.name,
                 netns=self._network.node_namespace(self.number) if self._network else "",
                 boot_id=str(self.home / "boot_id"),
-                mounts=real_node.prepare_boot(self._layout, self._record, self.name) if self._real else [],
+                mounts=[
+                    *(real_node.prepare_boot(self._layout, self._record, self.name) if self._real else []),
+                    *node_files.prepare_boot(self._layout, self._record.options, self.name),
+                ],
             )
         )
 
@@ -112,12 +115,12 @@ class Host(Machine):
         and nothing unsynced is lost. Idempotent. Returns that instant in monotonic seconds: with many disks the node
         serves on for a while, until they are ready for it.
         """
-        with self._power():
+        with self.hold_power():
             process = self.process()
             return self._switch_off(process) if process else time.monotonic()
 
     @contextmanager
-    def _power(self) -> Iterator[None]:
+    def hold_power(self) -> Iterator[None]:
         """Plugging in and out, by the power switch and by others, are one after another."""
         with (self.home / "power.lock").open("a") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -126,7 +129,8 @@ class Host(Machine):
     def _switch_off(self, process: ProcessId) -> float:
         disks = DiskStore(self._layout.disks)
         with disks.pinned(self.name):
-            if self._network and self._real:  # first, or its kernel would close each connection in good order
+            # First, or its kernel would close each connection in good order.
+            if self._network and (self._real or self._record.options.classic):
                 self._network.unplug_node(self.number)
             self._pull_the_plug(process)
             pulled_at = time.monotonic()

@@ -50,6 +50,14 @@ class Options:
     zones: tuple[str, ...] = ()
     hamgrd_settings: dict[str, object] = field(default_factory=dict)
     kubernetes: str = STAND_IN
+    classic: bool = False  # no Kubernetes; etcd has a member on each node, and a witness beside them
+    shared_disk_mb: int = 0  # a disk that all nodes can mount at once
+    node_directories: tuple[str, ...] = ()  # each node has its own, empty at first and kept across its reboots
+    node_commands: dict[str, list[str]] = field(default_factory=dict)  # by name: run at each boot of a node
+
+    @property
+    def has_executor(self) -> bool:
+        return "executor" in self.hamgrd_settings
 
     @property
     def real(self) -> bool:

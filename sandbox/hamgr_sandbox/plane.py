@@ -8,9 +8,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from hamgr_sandbox.addresses import AddressPlan
 from hamgr_sandbox.apiserver.certificates import CertificateFiles
 from hamgr_sandbox.controllers import objects
-from hamgr_sandbox.etcd import EtcdAccess, EtcdBinary, EtcdMember, member_command
+from hamgr_sandbox.etcd import EtcdAccess, EtcdBinary, EtcdMember, find_etcd, member_command
 from hamgr_sandbox.init import Service
 from hamgr_sandbox.layout import CLUSTER_NAME, Layout, Record
 from hamgr_sandbox.network import Peer
@@ -18,7 +19,7 @@ from hamgr_sandbox.proxy import Cable
 from hamgr_sandbox.real import node as real_node
 
 ATTACHER, BALANCER, CONTROLLERS, API_SERVER, PROXY = "attacher", "balancer", "controllers", "apiserver", "proxy"
-NODE_AGENT, HAMGRD = "kubelet", "hamgrd"
+NODE_AGENT, HAMGRD, EXECUTOR = "kubelet", "hamgrd", "hamgr-execd"
 POWER_SWITCH = "powerswitch"
 _HAMGRD_NICE = -10  # nearly ten times the usual share of a busy processor, as by CPUWeight=1000 in hamgrd.service
 
@@ -40,6 +41,12 @@ def etcd_services(layout: Layout, binary: EtcdBinary, members: Sequence[EtcdMemb
         )
         for member in members
     ]
+
+
+def list_classic_members(plan: AddressPlan, nodes: int) -> list[EtcdMember]:
+    """Return the witness, then the member of each node."""
+    on_nodes = (EtcdMember(f"etcd{number}", plan.node(number), 2379, 2380) for number in range(1, nodes + 1))
+    return [EtcdMember("etcd", plan.host, 2379, 2380), *on_nodes]
 
 
 def api_service(layout: Layout, address: str, port: int, logs: Path, more: Sequence[str] = ()) -> Service:
@@ -121,11 +128,19 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
     ]
     if record.options.real:
         services = real_node.list_services(layout, record, name, common)
+    elif record.options.classic:
+        members = list_classic_members(record.plan, record.options.nodes)
+        services = [etcd_services(layout, find_etcd(), members, home / "logs")[number]]
     else:
         services = [_python("node", [*agent, *common], home / "logs", name=NODE_AGENT)]
     if record.options.hamgrd:
         command = [sys.executable, "-m", record.options.hamgrd_module, "--config", str(home / "hamgrd.yaml")]
         services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log"), nice=_HAMGRD_NICE))
+        if record.options.has_executor:
+            command = [sys.executable, "-m", "hamgr.execd.main", "--config", str(home / "hamgrd.yaml")]
+            services.append(Service(EXECUTOR, command, str(home / "logs" / f"{EXECUTOR}.log")))
+    for service, command in record.options.node_commands.items():
+        services.append(Service(service, command, str(home / "logs" / f"{service}.log"), restart_s=None))
     return services
 
 
@@ -152,6 +167,8 @@ def hamgrd_settings(layout: Layout, record: Record, name: str) -> dict[str, obje
     }
     if record.options.real:  # hamgrd's defaults fit a real kubelet
         settings["kubernetes"] = {"kubeconfig": str(layout.hamgrd_kubeconfig(name))}
+    if record.options.classic:
+        settings["kubernetes"] = {"enabled": False}
     if record.loopback:  # no namespaces: what a node sees for itself elsewhere is a file of its own
         settings["boot_id_file"] = str(layout.node(name) / "boot_id")
         settings["mountinfo_file"] = str(layout.mounts(name))
@@ -168,7 +185,7 @@ def user_settings(layout: Layout, record: Record) -> dict[str, object]:
     return {
         "cluster": CLUSTER_NAME,
         "etcd": etcd_access(layout, record).settings(),
-        "kubernetes": {"kubeconfig": record.kubeconfig},
+        "kubernetes": {"enabled": False} if record.options.classic else {"kubeconfig": record.kubeconfig},
         "fence-agents": fence_agents(layout),
     }
 

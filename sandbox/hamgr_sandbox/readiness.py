@@ -39,7 +39,8 @@ class Readiness:
     def wait(self, timeout_s: float) -> None:
         """Raises SandboxError with what is missing, when something has died or the time is over."""
         deadline = time.monotonic() + timeout_s
-        self.wait_for_control_plane(timeout_s)
+        if not self._record.options.classic:
+            self.wait_for_control_plane(timeout_s)
         self.wait_for_nodes(self._record.node_names, deadline - time.monotonic())
 
     def wait_for_control_plane(self, timeout_s: float) -> None:
@@ -91,7 +92,7 @@ class Readiness:
         """The first node that is not ready yet."""
         view = observe.look(Path(self._record.kubeconfig), self._etcd)
         for name in names:
-            if not view.nodes.get(name):
+            if not view.nodes.get(name) and not self._record.options.classic:
                 return _Missing(f"node {name} is not Ready", self._layout.node(name) / "logs" / "kubelet.log")
             if self._record.options.real and not self._has_disk_driver(name):
                 return _Missing(f"node {name} has no disk driver", self._layout.node(name) / "logs" / "csi.log")

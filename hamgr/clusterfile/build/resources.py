@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import count
 
 from hamgr.cib import booleans, model
+from hamgr.cib.local_agents import get_footprint, is_local_name
 from hamgr.cib.options import OPERATION
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
@@ -50,6 +51,8 @@ class ResourceBuilder:
     def _primitive(self, entry: PrimitiveEntry) -> model.Primitive:
         agent = self._agents.get(entry.agent)
         footprint = model.DEFAULT_FOOTPRINT if agent is None else agent.footprint
+        if is_local_name(entry.agent):
+            footprint = get_footprint(entry.agent)
         takes_namespace = agent is not None and footprint.namespace in agent.parameters
         implied = takes_namespace and footprint.namespace not in names_in(entry.params)
         where = ((footprint.namespace, self._namespace),) if implied else ()

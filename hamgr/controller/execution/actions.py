@@ -13,10 +13,11 @@ from hamgr.cib import history
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Agent
-from hamgr.clusterfile.agents import capabilities_of
+from hamgr.cib.local_agents import is_local
+from hamgr.clusterfile.agents import capabilities_of, registry_name
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.fencing.priority_delay import priority_delay_s
+from hamgr.controller.local.meta import prepare_operation
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
 from hamgr.controller.transition.last_start import (
@@ -43,8 +44,6 @@ from hamgr.planner.actions import is_probe
 from hamgr.planner.placement.containment import find_failures
 from hamgr.scheduler.transition import GraphAction
 
-_OURS = "hamgr"  # the provider of agents that the executor runs
-
 
 class TransitionActions:
     """Takes a transition's actions one by one: what each puts on record, and what has to be done for it."""
@@ -60,6 +59,8 @@ class TransitionActions:
 
     def begin(self, run: TransitionRun, action: GraphAction) -> Effect | None:
         """Put an action on record, so that the next leader knows to look. None: with that it is done, and confirmed."""
+        if run.cib is None and run.has_notifications:
+            run.cib = self._cluster.cib()
         match action.kind, action.task:
             case "crm", "stonith":
                 failed = {base_of(entry.id) for entry, _ in find_failures(self._cluster_state.state(action.node))}
@@ -146,7 +147,7 @@ class TransitionActions:
         assert action.agent is not None
         op = Op(
             resource=base_of(action.resource),
-            agent=action.agent.type if _is_ours(action.agent) else f"{action.agent.provider}:{action.agent.type}",
+            agent=registry_name(action.agent),
             task=action.task,
             node=action.node,
             instance=action.resource,
@@ -164,6 +165,8 @@ class TransitionActions:
             may_extend=has_default_start_timeout(self._cluster.configured, action, self._agents),
             start_delay_ms=parse_ms(action.meta.get("start-delay")) if action.interval_ms else 0,
         )
+        if is_local(action.agent):
+            op = prepare_operation(op, action, run.transition.actions, run.cib or self._cluster.cib())
         if record is not None:
             self._recurring[op.identity] = record
         return op
@@ -209,14 +212,9 @@ class TransitionActions:
 
     def _record_of(self, run: TransitionRun, action: GraphAction) -> Result:
         """An action's record while it is under way."""
-        ours = action.agent is not None and _is_ours(action.agent)
-        force_restart = self._agents.force_restart(action.agent.type) if action.agent is not None and ours else None
+        force_restart = self._agents.force_restart(registry_name(action.agent)) if action.agent is not None else None
         return run.record_of(action, self._cluster_state.next_call_id(), int(self._now()), force_restart)
 
 
 def _is_device(action: GraphAction) -> bool:
     return action.agent is not None and action.agent.standard == "stonith"
-
-
-def _is_ours(agent: Agent) -> bool:
-    return agent.provider in ("", _OURS)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from hamgr.cib.instances import base_of
+from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
 from hamgr.executor.agent import GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
@@ -120,7 +121,15 @@ class StartChecks:
         unique = self._parts.cluster.configured.unique.get(resource)
         meta = {**start.meta, **({} if unique is None else {GLOBALLY_UNIQUE: str(unique).lower()})}
         return Op(
-            resource, start.agent.type, CHECK_START, start.node, start.resource, 0, _TIMEOUT_MS, start.params, meta
+            resource,
+            registry_name(start.agent),
+            CHECK_START,
+            start.node,
+            start.resource,
+            0,
+            _TIMEOUT_MS,
+            start.params,
+            meta,
         )
 
 

@@ -8,7 +8,7 @@ from functools import partial
 from hamgr.cib import history
 from hamgr.cib.history import Result
 from hamgr.cib.model import NodeState, Primitive, ResourceHistory, Started
-from hamgr.cluster.footprint import holds_disk
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.membership import MembershipState
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
@@ -54,8 +54,8 @@ class FenceResults:
         scheduler to detach it before it is attached elsewhere.
         """
         entry = next((entry for entry in state.resources if entry.id == resource), None)
-        if entry is None:
-            return state
+        if entry is None or holdings_of(entry.started or Started(entry.agent)).outlives_disks:
+            return state  # a pod's fence ends no address or local process
         if not detached and holds_disk(self._cluster.agents, entry.started or Started(entry.agent)):
             return state
         return self._record_stop(state, entry)

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from hamgr.kube.objects import LABEL_ROLE, Obj, labels_of
 from hamgr.kube.pods import has_ended, is_parked, node_of
+from hamgr.local.protocol import PRESENT, Presence, parse
+from hamgr.store.values import Snapshot
 
 
 def has_freer(node: str, others: Iterable[str], pods: Iterable[Obj]) -> bool:
@@ -15,3 +17,9 @@ def has_freer(node: str, others: Iterable[str], pods: Iterable[Obj]) -> bool:
     hosts = {node_of(pod) for pod in running}
     active = {node_of(pod) for pod in running if LABEL_ROLE in labels_of(pod)}
     return any((other in active, other in hosts) < (node in active, node in hosts) for other in others)
+
+
+def has_idle_executor(node: str, others: Iterable[str], present: Snapshot) -> bool:
+    """The same without Kubernetes: whether this node's executor serves, and another's does not."""
+    own, *rest = (parse(Presence, present.value(PRESENT + name)) for name in (node, *others))
+    return own is not None and own.serves and any(each is not None and not each.serves for each in rest)

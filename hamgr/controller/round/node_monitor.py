@@ -22,6 +22,7 @@ class NodeMonitor:
         self._cluster_state = parts.cluster_state
         self._observations = parts.observations
         self._executor = parts.executor
+        self._executors = parts.executors
         self._fences = fences
         self._lease_age_s = parts.settings.lease_age_s
         self._clock = parts.clock
@@ -68,7 +69,12 @@ class NodeMonitor:
         view = self._observations.of(
             node, others=others, was_member=was_member, cleared=cleared, heard_s=heard_s, renewed=renewed
         )
-        return replace(view, member=view.member and self._is_there(node))
+        executor = self._executors.is_running(node) if self._is_classic(node) else None
+        return replace(view, member=view.member and self._is_there(node), executor=executor)
+
+    def _is_classic(self, node: str) -> bool:
+        """Whether the node has an executor, and no kubelet that could vouch for it."""
+        return node in self._executors.declared and self._observations.node_object(node) is None
 
     def _is_there(self, node: str) -> bool:
         """Whether a node's member key, if there is one, speaks of the present: that of a crashed one stays for as long
@@ -87,6 +93,8 @@ class NodeMonitor:
             return False
         if self._cluster_state.membership(node) not in (MembershipState.FENCED, MembershipState.KUBELET):
             return False
+        if self._is_classic(node):
+            return fence.covers_boot(member.boot_id) and self._cluster_state.unfenced(node) != fence.id
         reported = self._observations.reported_boot_id(node)
         return reported != "" and fence.covers_boot(member.boot_id) and not fence.covers_boot(reported)
 

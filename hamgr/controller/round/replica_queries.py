@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from hamgr.cib.instances import base_of
 from hamgr.cluster.tree import values_of
+from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.last_start import recorded_params
 from hamgr.executor.agent import GLOBALLY_UNIQUE
@@ -18,7 +19,7 @@ def list_sets_with_action(parts: Parts, task: str) -> Iterator[str]:
     configured = parts.cluster.configured
     for resource in filter(configured.unique.get, configured.unique):
         first = configured.primitives.get(f"{resource}:0")
-        agent = "" if first is None else first.agent.type
+        agent = "" if first is None else registry_name(first.agent)
         if agent in parts.cluster.agents and task in parts.agents.get(agent).other_actions():
             yield resource
 
@@ -30,5 +31,5 @@ def build_query(parts: Parts, replica: Peer, task: str, timeout_ms: int, meta: M
     params = values_of(primitive)
     public = recorded_params(primitive.agent, params, parts.agents)
     params = {key: value for key, value in params.items() if key not in public} | dict(replica.params)
-    meta, agent = {GLOBALLY_UNIQUE: "true", **meta}, primitive.agent.type
+    meta, agent = {GLOBALLY_UNIQUE: "true", **meta}, registry_name(primitive.agent)
     return Op(base_of(name), agent, task, replica.node, name, timeout_ms=timeout_ms, params=params, meta=meta)

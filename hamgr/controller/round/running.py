@@ -8,6 +8,7 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.overrides import Overrides
+from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
 from hamgr.planner.admission.busy_replicas import find_replica_stops
 from hamgr.planner.admission.cancellation import change_concerns
@@ -32,7 +33,7 @@ class RunningActions:
 
     def _describe(self, action: GraphAction) -> RunningAction:
         if action.task == "start" and action.agent is not None:
-            force_restart = self._parts.agents.force_restart(action.agent.type)
+            force_restart = self._parts.agents.force_restart(registry_name(action.agent))
             return RunningAction(action, superseded=self._is_superseded(action), force_restart=force_restart)
         return RunningAction(action, action.task == "stop" and (action.resource, action.node) in self._replica_stops)
 

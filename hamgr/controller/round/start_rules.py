@@ -35,6 +35,7 @@ class StartRules:
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
         self._observations = parts.observations
+        self._executors = parts.executors
         self._now = parts.now
         self._waiting = waiting
         self._disks = disks
@@ -79,6 +80,7 @@ class StartRules:
         kept_off += tuple(find_evacuations(cib, kept_off, self._node_objects(), int(self._now())))
         kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
         kept_off += kubelet_rules(cib, self._without_kubelet())
+        kept_off += tuple(self._executors.find_bans(cib))
         fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
         kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
         return (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)

@@ -16,6 +16,7 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.pod_specs import Source
 from hamgr.cluster.tree import values_of
+from hamgr.clusterfile.agents import registry_name
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.apart import Submit
 from hamgr.controller.deps import ControllerDeps
@@ -98,7 +99,7 @@ class Checkup:
     def _check_starts(self, facts: Facts) -> Iterator[Finding]:
         """Have each agent create its pod in a dry run, as its monitor does for the status."""
         for primitive in facts.applications:
-            name, agent = primitive.id, primitive.agent.type
+            name, agent = primitive.id, registry_name(primitive.agent)
             node = next((node for node, why in facts.judge_nodes(primitive).items() if not why), "")
             is_known = node and agent in facts.file.agents
             if not is_known or CHECK_START not in self._parts.agents.get(agent).other_actions():

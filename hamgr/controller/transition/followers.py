@@ -15,6 +15,7 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Agent, NodeState, OpRecord, ResourceHistory, Started
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cluster.tree import Configured
+from hamgr.clusterfile.agents import registry_name
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.executor.registry import Registry, UnknownAgent
@@ -26,7 +27,7 @@ _FOUND_AFTER = {"promote": _PROMOTED_RC, "demote": 0}
 
 def has_action(agents: Registry, agent: Agent, task: str) -> bool:
     """Whether an agent of ours has an action; one that is not installed is taken to have it, and fails by itself."""
-    name = agent.type if agent.provider in ("", "hamgr") else f"{agent.provider}:{agent.type}"
+    name = registry_name(agent)
     try:
         return any(action.name == task for action in agents.get(name).metadata.actions)
     except UnknownAgent:

@@ -17,6 +17,7 @@ from hamgr.cib.digest import digest, restart_digest
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.model import Agent, Cib, NodeState, NvSet, Primitive, ResourceHistory, Started
 from hamgr.cluster.tree import Configured, values_of
+from hamgr.clusterfile.agents import registry_name
 from hamgr.executor.agent import Agent as Runner
 from hamgr.executor.agent import without_passwords
 from hamgr.executor.registry import UnknownAgent
@@ -161,6 +162,6 @@ def _plain(nvsets: tuple[NvSet, ...]) -> dict[str, str]:
 
 def _runner(agent: Agent, agents: Agents) -> Runner | None:
     try:
-        return agents.get(agent.type if agent.provider in ("", "hamgr") else f"{agent.provider}:{agent.type}")
+        return agents.get(registry_name(agent))
     except UnknownAgent:
         return None

@@ -9,6 +9,7 @@ from hamgr.api.status import some_of
 from hamgr.cib import history
 from hamgr.cib.digest import restart_digest
 from hamgr.cib.history import Result
+from hamgr.cib.model import Cib
 from hamgr.cluster.graph import TransitionGraph
 from hamgr.controller.transition.limits import Limits
 from hamgr.executor.executor import ENDS_MONITORS
@@ -40,6 +41,8 @@ class TransitionRun:
     warming: dict[int, frozenset[int]] = field(default_factory=dict)
     actions: dict[int, GraphAction] = field(default_factory=dict)
     keys: dict[str, int] = field(default_factory=dict)  # transition key: action
+    has_notifications: bool = False
+    cib: Cib | None = None  # before its first action, which is the state that notifications describe
 
     @classmethod
     def of(
@@ -56,6 +59,7 @@ class TransitionRun:
         run = cls(number, transition, graph, began, why, leader_id, limits)
         for action in transition.actions:
             run.actions[action.id] = action
+            run.has_notifications |= action.task == "notify"
             run.keys[run.key_of(action)] = action.id
         return run
 

@@ -40,6 +40,8 @@ def bound_of(settings: Settings) -> Bound | None:
     """
     if settings.self_fencing == "off":
         return None
+    if settings.self_fencing == "kill" and not settings.kubernetes.enabled:
+        raise SettingsError("self-fencing: kill needs Kubernetes, because it only kills pods; use watchdog")
     ttl_s = seconds(settings.times.member_ttl)
     interval_s = ttl_s / RENEWALS_PER_TTL
     takes_s = seconds(settings.self_fence.kill_time)

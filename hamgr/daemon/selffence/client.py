@@ -346,6 +346,8 @@ class SelfFence:
     def _promise(self) -> None:
         if self._bound.proves:
             value = {"self_fence": self._bound.over_s, "ttl_s": self._ttl_s, "boot_id": self._options.boot_id}
+            if self._options.device:
+                value["resets"] = True
             self._store.transact(puts={PROMISES + self._options.node: value})
         else:
             take_back(self._store, self._options.node)

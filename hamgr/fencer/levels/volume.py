@@ -14,6 +14,8 @@ from hamgr.fencer.records import Phase
 def unfit(planned: PlannedFence) -> Reason | None:
     """Why the detach of the volumes would not prove that the writer is gone; None: it would."""
     found = planned.found
+    if planned.target.local:
+        return reason("outlives-disks", resources=", ".join(planned.target.local))
     if found.obstacles:
         return found.obstacles[0]
     for volume in found.volumes:
@@ -35,6 +37,8 @@ LEVEL = LevelSpec(
     "message queue)",
     unfit=unfit,
     reasons={
+        "outlives-disks": "a detach does not end the address or processes of {resources}: use level node, watchdog or "
+        "manual",
         "write-back-cache": "volume {pv} has a write-back cache on its node, so a detach would lose acknowledged "
         "writes: move the data to a class with data-cache-mode: writethrough",
         "driver-not-listed": "CSI driver {driver} of volume {pv} is not known to detach at the storage: if it does, "
@@ -50,6 +54,7 @@ LEVEL = LevelSpec(
             "driver-does-not-attach",
             "volume-unprovable",
             "foreign-pod",
+            "outlives-disks",
             "attachment-unguarded",
             "write-back-cache",
         }

@@ -46,8 +46,8 @@ class SelfFenced:
         """Whether the time is over. It fails when the node keeps its lease, and so has no reason to fence itself."""
         node = record.target.node
         bound = record.target.self_fence_s
-        if bound is None:
-            return Isolation(failure=reason("no-self-fence", node=node))
+        if failure := _check_promise(record.target):
+            return Isolation(failure=failure)
         lost_for = self._lost_for_s(node)
         if lost_for is None:
             now = self._clock()
@@ -78,8 +78,12 @@ def _begin(deps: FencerDeps, permit: Permit) -> SelfFenced:
     return SelfFenced(deps.lost_for_s, deps.promise_stands, deps.config.watchdog_margin_s, deps.clock)
 
 
-def _unfit(fence: PlannedFence) -> Reason | None:
-    return None if fence.target.self_fence_s is not None else reason("no-self-fence", node=fence.target.node)
+def _check_promise(target: Target) -> Reason | None:
+    if target.self_fence_s is None:
+        return reason("no-self-fence", node=target.node)
+    if target.local and target.only_kills:
+        return reason("no-reset", node=target.node, resources=", ".join(target.local))
+    return None
 
 
 def _planned(fence: PlannedFence) -> str:
@@ -93,9 +97,10 @@ LEVEL = LevelSpec(
     happens="hamgr waits until the node must have fenced itself",
     proves="the node's member lease has been expired for longer than it needs to fence itself",
     leaves_open="a failing watchdog; applies only to nodes whose `hamgrd` has self-fencing enabled",
-    unfit=_unfit,
+    unfit=lambda fence: _check_promise(fence.target),
     isolation=IsolationSpec(_begin, _planned, under_way="waiting until the node must have fenced itself"),
     reasons={
+        "no-reset": "node {node} only kills its pods, which does not end {resources}: set self-fencing: watchdog",
         "no-self-fence": "node {node} does not have self-fencing enabled: set self-fencing in its hamgrd's settings",
         "promise-gone": (
             "node {node} rejoined while it was being fenced, and no longer guarantees to fence itself in time"
@@ -104,6 +109,6 @@ LEVEL = LevelSpec(
         "node-renews": "node {node} keeps renewing its member lease, so it has no reason to fence itself",
         "waiting-self-fence": "{seconds:.1f} s until node {node} must have fenced itself",
     },
-    hopeless=frozenset({"no-self-fence", "promise-gone", "node-renews"}),
+    hopeless=frozenset({"no-self-fence", "no-reset", "promise-gone", "node-renews"}),
     needs_promise=True,
 )

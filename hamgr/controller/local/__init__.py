@@ -1,0 +1,1 @@
+"""The leader's side of resources that run on their own node."""

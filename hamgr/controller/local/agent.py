@@ -1,0 +1,97 @@
+"""Stands in the leader for an agent that runs on the resource's node."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from hamgr.controller.local.calls import Calls, Sent
+from hamgr.controller.local.meta import PREFIX
+from hamgr.controller.nodes.executors import Executors
+from hamgr.executor.agent import RAN_HERE, ActionContext, ActionResult, ActionTimeout, Agent
+from hamgr.executor.metadata import Action, Metadata
+from hamgr.executor.ocf import Ocf
+from hamgr.local.protocol import Call, Reply
+from hamgr.masking import is_secret_name
+from hamgr.store.errors import StoreUnavailable
+from hamgr.tracing import TRACING
+
+_POLL_S = 0.25
+_TASKS = ("start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from")
+
+
+class LocalAgent(Agent):
+    """An action that the node has not begun, or whose executor is down, is held up. That is no failure and no proof."""
+
+    metadata = Metadata("local", "", "", "", (), tuple(Action(task, 20) for task in _TASKS))
+
+    def __init__(self, name: str, calls: Calls, executors: Executors) -> None:
+        self._name = name
+        self._calls = calls
+        self._executors = executors
+
+    def to_record(self, params: Mapping[str, str]) -> dict[str, str]:
+        return {name: value for name, value in params.items() if not is_secret_name(name)}
+
+    def perform(self, action: str, ctx: ActionContext) -> ActionResult:
+        if action == "may-start":
+            return ActionResult(Ocf.OK)
+        if ctx.node not in self._executors.declared and not self._calls.is_declared(ctx.node):
+            return self._answer_without_executor(action, ctx)
+        self._require_executor(ctx)
+        meta = {name.removeprefix(PREFIX): value for name, value in ctx.meta.items() if name.startswith(PREFIX)}
+        boot_id, timeout_ms = self._executors.get_boot_id(ctx.node), int(meta["timeout"])
+        call = Call(
+            self._calls.token,
+            boot_id,
+            self._name,
+            ctx.name,
+            action,
+            timeout_ms,
+            ctx.interval_ms,
+            dict(ctx.params),
+            meta,
+        )
+        sent = self._calls.find_monitor(ctx.node, call) if ctx.interval_ms else None
+        sent = sent or self._calls.send(ctx.node, call, ctx.cancelled)
+        try:
+            return _to_result(action, self._await_reply(sent, ctx))
+        finally:
+            if not ctx.interval_ms:
+                sent.is_wanted = False
+
+    def _answer_without_executor(self, action: str, ctx: ActionContext) -> ActionResult:
+        why = self._executors.explain_absence(ctx.node)
+        if action == "monitor" and not ctx.interval_ms and RAN_HERE not in ctx.meta:
+            return ActionResult(Ocf.NOT_RUNNING, why)
+        return ActionResult(Ocf.ERR_GENERIC, why, waiting=action == "start")
+
+    def _require_executor(self, ctx: ActionContext) -> None:
+        why = self._executors.explain_absence(ctx.node)
+        ctx.held_up(why)
+        if why:
+            raise StoreUnavailable(why)  # the executor repeats the action, as when etcd does not answer
+
+    def _await_reply(self, sent: Sent, ctx: ActionContext) -> Reply:
+        while not sent.ended.wait(min(_POLL_S, ctx.left_s())):
+            if self._executors.get_boot_id(ctx.node) != sent.call.boot_id:
+                if sent.call.task in ("stop", "monitor"):
+                    raise StoreUnavailable(f"node {ctx.node} has rebooted")
+                return Reply(Ocf.ERR_GENERIC, f"node {ctx.node} has rebooted")
+            queued = "" if sent.reply else f"hamgr-execd on {ctx.node} has not begun the action"
+            ctx.held_up(why := self._executors.explain_absence(ctx.node) or queued)
+            if ctx.over():
+                raise (StoreUnavailable if ctx.interval_ms else ActionTimeout)(why or f"{ctx.node} sent no result")
+        assert sent.reply is not None
+        return sent.reply
+
+
+def _to_result(action: str, reply: Reply) -> ActionResult:
+    for line in reply.output.splitlines() if TRACING.is_heard else ():
+        TRACING.say(line)
+    if action == "notify":  # Pacemaker ignores its outcome too
+        return ActionResult(Ocf.OK, reply.reason)
+    if reply.timed_out:
+        raise ActionTimeout(reply.reason)
+    if reply.rc is None or reply.rc not in tuple(Ocf):
+        return ActionResult(Ocf.ERR_GENERIC, f"exit code {reply.rc} {reply.reason}".strip())
+    return ActionResult(Ocf(reply.rc), reply.reason)

@@ -1,0 +1,69 @@
+"""Connects one leadership term with the node executors."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+
+from hamgr.controller.local.agent import LocalAgent
+from hamgr.controller.local.calls import Calls
+from hamgr.controller.local.updates import record_update
+from hamgr.controller.parts import Parts
+from hamgr.local.protocol import EXECUTORS, REPLIES, UPDATES, Update, parse
+from hamgr.store.errors import StoreUnavailable
+from hamgr.store.leadership import Leadership
+from hamgr.store.store import Store
+from hamgr.store.values import Change, difference
+from hamgr.store.watch import Watch
+
+_BATCH = 100
+
+
+class ExecutorLink:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, store: Store, leadership: Leadership, wake: Callable[[], None]) -> None:
+        self._parts = parts
+        self._store = store
+        self._leadership = leadership
+        self._wake = wake
+        self._calls = calls = Calls(store, leadership, parts.executor.poke)
+        self._updates: deque[Change] = deque()
+        self._recorded: list[str] = []
+        self._seen: object = ({}, {})
+        executors = parts.executors
+        parts.agents.make_local = lambda name: LocalAgent(name, calls, executors)
+
+    def begin(self) -> Watch:
+        """Raises StoreError."""
+        snapshot = self._store.read(EXECUTORS)
+        self._note(difference({}, snapshot.entries))
+        return self._store.watch(snapshot, lambda changes, _revision: self._note(changes))
+
+    def advance(self) -> None:
+        """Record the agents' updates, acknowledge them, and delete finished calls. Raises Deposed."""
+        parts = self._parts
+        if (seen := (parts.executors.declared.copy(), parts.executors.present.copy())) != self._seen:
+            self._seen = seen
+            parts.transitions.ask_again("a node's executor has started or stopped")
+        while self._updates:
+            change = self._updates.popleft()
+            if update := parse(Update, change.value):
+                record_update(parts, update)
+            self._recorded.append(change.key)
+        with suppress(StoreUnavailable):  # the next round tries again
+            if self._recorded and parts.cluster_state.flush():
+                self._leadership.fenced_txn(deletes=self._recorded[:_BATCH])
+                del self._recorded[:_BATCH]
+            self._calls.sweep(lambda: {op.identity for op in parts.executor.recurring()})
+
+    def _note(self, changes: Iterable[Change]) -> None:
+        for change in changes:
+            if change.key.startswith(REPLIES):
+                self._calls.note(change)
+                continue
+            if change.key.startswith(UPDATES) and change.entry is not None:
+                self._updates.append(change)
+            self._parts.executors.note(change)
+            self._wake()

@@ -1,0 +1,39 @@
+"""Records what agents set through the helper commands."""
+
+from __future__ import annotations
+
+from hamgr.cib import history
+from hamgr.cluster.membership import UP
+from hamgr.cluster.overrides import UTILIZATION_PREFIX, Overrides, Signature
+from hamgr.controller.parts import Parts
+from hamgr.local import protocol
+from hamgr.local.protocol import Update
+
+
+def record_update(parts: Parts, update: Update) -> None:
+    """An update from a node that is down, or from an earlier boot, is dropped."""
+    state = parts.cluster_state
+    if state.membership(update.sender) not in UP or update.boot_id != parts.executors.get_boot_id(update.sender):
+        return
+    if update.kind != protocol.TRANSIENT:
+        signature = Signature(f"an agent on {update.sender}", parts.now())
+        state.set_overrides(_override(state.overrides, update).signed(state.overrides, signature))
+    elif state.membership(update.owner) in UP:
+        state.update(update.owner, lambda node: history.set_attributes(node, {update.name: update.value}))
+    if not update.name.startswith(protocol.PRIVATE_PREFIX):
+        # Aborting the transition would drop the notifications that follow the agent's action.
+        parts.transitions.ask_again(f"an agent on {update.sender} has set {update.name}")
+
+
+def _override(overrides: Overrides, update: Update) -> Overrides:
+    """Lasting values are overrides, so that they survive `hamgr apply`."""
+    match update.kind:
+        case protocol.PERMANENT:
+            return overrides.node_attribute(update.owner, update.name, update.value)
+        case protocol.PROPERTY:
+            return overrides.option(update.name, update.value)
+        case protocol.UTILIZATION:
+            return overrides.resource_meta(update.owner, UTILIZATION_PREFIX + update.name, update.value)
+        case protocol.BAN:
+            return overrides.ban(update.owner, update.name)
+    return overrides

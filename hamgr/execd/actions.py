@@ -1,0 +1,114 @@
+"""Performs one call: checks it against the node's settings, runs the agent, and keeps the ledger."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import structlog
+
+from hamgr.daemon.settings import AllowedAgent
+from hamgr.execd.addresses import AddressLifetimes, has_lifetime
+from hamgr.execd.classes import lsb, ocf, systemd
+from hamgr.execd.ledger import Instance, Ledger
+from hamgr.execd.policy import find_refusal
+from hamgr.execd.process import Launcher, TimedOut
+from hamgr.execd.unmount import await_release
+from hamgr.executor.ocf import RUNS, Ocf
+from hamgr.local.catalog import Catalog, NoMetadata
+from hamgr.local.protocol import Call, Reply
+from hamgr.local.validation import check_parameters
+from hamgr.masking import MASK, is_secret_name
+
+_BASIC_TASKS = ("start", "stop", "monitor")
+_OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from")
+_STARTS = ("start", "migrate_from")
+_REASON_LENGTH, _OUTPUT_LENGTH = 300, 4000
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class Actions:
+    """`helpers` is the directory of the commands that agents call."""
+
+    allowed: Sequence[AllowedAgent]
+    catalog: Catalog
+    helpers: Path
+    ledger: Ledger
+    addresses: AddressLifetimes
+
+    def perform(self, call: Call, launcher: Launcher) -> Reply:
+        """Raises Cancelled."""
+        try:
+            reply = self._perform_if_allowed(call, launcher)
+        except TimedOut:
+            reply = Reply(Ocf.ERR_GENERIC, f"{call.agent} was killed after {call.timeout_ms / 1000:g} s", True)
+        except OSError as error:
+            reply = Reply(Ocf.ERR_GENERIC, f"cannot run {call.agent}: {error}")
+        reason, output = (_mask_secrets(text, call) for text in (reply.reason, reply.output))
+        return replace(reply, reason=reason[:_REASON_LENGTH], output=output[-_OUTPUT_LENGTH:])
+
+    def _perform_if_allowed(self, call: Call, launcher: Launcher) -> Reply:
+        if call.task not in (_OCF_TASKS if call.agent.startswith("ocf:") else _BASIC_TASKS):
+            return Reply(Ocf.ERR_UNIMPLEMENTED, f"{call.agent} has no action {call.task}")
+        if refusal := find_refusal(self.allowed, call):
+            known = self.ledger.get(call.instance)
+            if known is None or call.task not in ("monitor", "demote", "stop"):
+                return self._decline(call, Ocf.ERR_PERM, refusal)
+            # What ran before the settings or the parameters changed can still be watched and stopped.
+            call = replace(call, agent=known.call.agent, params=known.call.params, meta=known.call.meta)
+        program = self.catalog.find_program(call.agent)
+        if program is None and not call.agent.startswith("systemd:"):
+            return self._decline(call, Ocf.ERR_INSTALLED, f"agent {call.agent} is not installed")
+        if call.task == "start" and (problems := self._validate(call)):
+            return Reply(Ocf.ERR_ARGS, problems)
+        if call.task in _STARTS:
+            self.ledger.save(Instance(call, serves=False))
+        if call.task == "stop":
+            self.addresses.release(call.instance)
+        reply = self._run(call, launcher, program)
+        if call.task == "stop" and reply.rc == Ocf.OK:
+            if failure := await_release(call, launcher):
+                return Reply(Ocf.ERR_GENERIC, failure)
+            self.ledger.forget(call.instance)
+        elif reply.rc in RUNS and call.task != "notify":
+            self._note_running(call, reply)
+        return reply
+
+    def _decline(self, call: Call, rc: Ocf, reason: str) -> Reply:
+        """An instance that never ran in this boot is stopped. Failing its stop would get a healthy node fenced."""
+        if self.ledger.get(call.instance) is None:
+            rc = {"stop": Ocf.OK, "monitor": Ocf.NOT_RUNNING}.get(call.task, rc)
+        elif call.task == "monitor":
+            rc = Ocf.ERR_GENERIC  # the scheduler would take a probe's "not installed" for "stopped"
+        return Reply(rc, reason)
+
+    def _validate(self, call: Call) -> str:
+        try:
+            return "; ".join(check_parameters(self.catalog.read_metadata(call.agent), call.params))
+        except NoMetadata as error:
+            log.warning("parameters_not_validated", resource=call.instance, error=str(error))
+            return ""
+
+    def _run(self, call: Call, launcher: Launcher, program: Path | None) -> Reply:
+        if program is None:
+            return systemd.control_unit(call, launcher)
+        if call.agent.startswith("lsb:"):
+            return lsb.run_script(call, launcher, program)
+        return ocf.run_agent(call, launcher, program, self.helpers)
+
+    def _note_running(self, call: Call, reply: Reply) -> None:
+        known = self.ledger.get(call.instance)
+        is_promoted = call.task == "promote" or reply.rc in (Ocf.RUNNING_PROMOTED, Ocf.DEGRADED_PROMOTED)
+        self.ledger.save(Instance(known.call if known else call, is_promoted or "clone_max" not in call.meta))
+        if has_lifetime(call):
+            self.addresses.hold(call)
+
+
+def _mask_secrets(text: str, call: Call) -> str:
+    for name, value in call.params.items():
+        if value and is_secret_name(name):
+            text = text.replace(value, MASK)
+    return text

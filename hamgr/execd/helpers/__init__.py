@@ -1,0 +1,1 @@
+"""Stand-ins for the Pacemaker commands that OCF agents call."""

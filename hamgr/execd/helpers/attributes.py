@@ -1,0 +1,87 @@
+"""crm_attribute, crm_master and attrd_updater."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from hamgr.cib import history
+from hamgr.cib.durations import parse_ms
+from hamgr.cib.model import Cib
+from hamgr.cluster.tree import attributes_of, flatten
+from hamgr.execd.helpers.command import NO_ATTRIBUTE, NO_SUCH_OBJECT, CommandFailed, Invocation
+from hamgr.local.protocol import PERMANENT, PRIVATE_PREFIX, PROPERTY, TRANSIENT, Update
+
+_KINDS = {"reboot": TRANSIENT, "status": TRANSIENT, "forever": PERMANENT, "nodes": PERMANENT, "crm_config": PROPERTY}
+_SCOPES = {TRANSIENT: "status", PERMANENT: "nodes", PROPERTY: "crm_config"}
+
+
+def crm_attribute(call: Invocation) -> str:
+    options = call.parse(
+        *("name n attr-name=", "node N U uname=", "type t lifetime l=", "set-name s=", "update v attr-value="),
+        *("default d=", "resource r=", "query G get-value", "delete D delete-attr", "quiet q Q", "promotion p"),
+    )
+    is_score = "promotion" in options
+    name = f"master-{options.get('resource') or call.instance}" if is_score else options.get("name")
+    kind = _KINDS.get(options.get("type", "reboot" if is_score else "forever" if "node" in options else "crm_config"))
+    if not name or kind is None:
+        raise CommandFailed(f"it needs --name, and a type out of {', '.join(_KINDS)}")
+    cib = call.cluster.read_cib()
+    node = "" if kind == PROPERTY else _choose_node(call, cib, options)
+    current = _read_values(cib, kind, node).get(name)
+    if "update" in options or "delete" in options:
+        if options.get("update") != current:
+            call.cluster.write(Update(kind, node, name, options.get("update")))
+        return ""
+    value = options.get("default") if current is None else current
+    if value is None:
+        raise CommandFailed("Error performing operation: No such device or address", NO_SUCH_OBJECT)
+    return value if "quiet" in options else f"scope={_SCOPES[kind]}  name={name} value={value}"
+
+
+def crm_master(call: Invocation) -> str:
+    """Unlike `crm_attribute --promotion`, its default lifetime is forever."""
+    return crm_attribute(replace(call, arguments=["--promotion", "--lifetime=forever", *call.arguments]))
+
+
+def attrd_updater(call: Invocation) -> str:
+    options = call.parse(
+        *("name n=", "node N=", "update U v update-both B=", "delay d=", "lifetime l="),
+        *("query Q", "delete D", "private p", "quiet q"),
+    )
+    if not (name := options.get("name")):
+        raise CommandFailed("it needs --name")
+    cluster, cib = call.cluster, call.cluster.read_cib()
+    node = _choose_node(call, cib, options)
+    values = _read_values(cib, TRANSIENT, node)
+    is_private = name not in values and ("private" in options or PRIVATE_PREFIX + name in values)
+    key = PRIVATE_PREFIX + name if is_private else name
+    if "update" not in options and "delete" not in options:
+        delayed = cluster.get_delayed(node, key)
+        if (value := values.get(key) if delayed is None else delayed.value) is None:
+            raise CommandFailed(f"Could not query value of {name}: attribute does not exist", NO_ATTRIBUTE)
+        return f'name="{name}" host="{node}" value="{value}"'
+    update, delay_s = Update(TRANSIENT, node, key, options.get("update")), parse_ms(options.get("delay")) / 1000
+    is_change = update.value != values.get(key)
+    if is_change and delay_s > 0 and key in values:
+        cluster.write_later(update, delay_s)
+        return ""
+    cluster.cancel_delayed(node, key)
+    if is_change:
+        cluster.write(update)
+    return ""
+
+
+def _choose_node(call: Invocation, cib: Cib, options: Mapping[str, str]) -> str:
+    node = options.get("node") or call.cluster.node
+    if node != call.cluster.node and all(each.name != node for each in cib.nodes):
+        raise CommandFailed(f"there is no node {node}", NO_SUCH_OBJECT)
+    return node
+
+
+def _read_values(cib: Cib, kind: str, node: str) -> Mapping[str, str]:
+    if kind == TRANSIENT:
+        return history.node_state(cib, node).attributes
+    if kind == PERMANENT:
+        return next((attributes_of(each) for each in cib.nodes if each.name == node), {})
+    return flatten(cib.options)

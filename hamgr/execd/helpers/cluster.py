@@ -1,0 +1,83 @@
+"""The cluster as helper commands see it: they read etcd, and write through the leader."""
+
+from __future__ import annotations
+
+import threading
+import time
+import uuid
+from dataclasses import asdict, replace
+from functools import lru_cache
+
+import structlog
+
+from hamgr.cib.model import Cib
+from hamgr.cluster.state import STATE, recorded
+from hamgr.clusterfile.load import load_yaml
+from hamgr.local.protocol import UPDATES, Update
+from hamgr.store.errors import StoreError, StoreUnavailable
+from hamgr.store.revisions import CONFIG
+from hamgr.store.store import Store
+
+_WRITE_TIMEOUT_S = 15.0  # covers a change of leader
+_POLL_S = 0.02
+
+log = structlog.get_logger(__name__)
+
+
+class ClusterAccess:
+    """Thread-safe. Its methods raise StoreError."""
+
+    def __init__(self, store: Store, node: str, boot_id: str) -> None:
+        self.node = node
+        self._store = store
+        self._boot_id = boot_id
+        self._lock = threading.Lock()
+        self._delayed: dict[tuple[str, str], Update] = {}
+
+    def read_cib(self) -> Cib:
+        """Return the configuration with overrides and node states. Raises ConfigError too."""
+        found = self._store.read_each((CONFIG, STATE))
+        records = recorded(found[STATE]).records
+        cib = _load_configuration(found[CONFIG].value(CONFIG, {}).get("text", ""), frozenset(records.states))
+        return replace(records.overrides.apply(cib), node_states=tuple(records.states.values()))
+
+    def write(self, update: Update) -> None:
+        """Return once the leader has recorded the update, so that the agent reads its own write."""
+        key, deadline = UPDATES + uuid.uuid4().hex, time.monotonic() + _WRITE_TIMEOUT_S
+        self._store.transact(puts={key: asdict(replace(update, sender=self.node, boot_id=self._boot_id))})
+        while self._store.get(key) is not None:
+            if time.monotonic() > deadline:
+                self._store.transact(deletes=(key,))
+                raise StoreUnavailable(f"no leader has recorded {update.name} within {_WRITE_TIMEOUT_S:g} s")
+            time.sleep(_POLL_S)
+
+    def write_later(self, update: Update, delay_s: float) -> None:
+        """Dampen an attribute: write it unless another value arrives within the delay."""
+        with self._lock:
+            if self._delayed.get((update.owner, update.name)) != update:
+                self._delayed[update.owner, update.name] = update
+                timer = threading.Timer(delay_s, self._write_delayed, (update,))
+                timer.daemon = True
+                timer.start()
+
+    def get_delayed(self, node: str, name: str) -> Update | None:
+        return self._delayed.get((node, name))
+
+    def cancel_delayed(self, node: str, name: str) -> None:
+        with self._lock:
+            self._delayed.pop((node, name), None)
+
+    def _write_delayed(self, update: Update) -> None:
+        with self._lock:
+            if self._delayed.get((update.owner, update.name)) is not update:
+                return
+            del self._delayed[update.owner, update.name]
+        try:
+            self.write(update)
+        except StoreError as error:
+            log.warning("attribute_not_written", name=update.name, error=str(error))
+
+
+@lru_cache(maxsize=1)
+def _load_configuration(text: str, nodes: frozenset[str]) -> Cib:
+    return load_yaml(text, "the applied cluster file").with_nodes(nodes).to_live_cib()

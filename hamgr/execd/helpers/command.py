@@ -1,0 +1,48 @@
+"""What all helper commands share: their input, their failures, and option parsing."""
+
+from __future__ import annotations
+
+import getopt
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from hamgr.execd.helpers.cluster import ClusterAccess
+
+USAGE, NO_ATTRIBUTE, NOT_CONNECTED, NO_SUCH_OBJECT = 64, 78, 102, 105  # as Pacemaker's commands exit
+
+
+class CommandFailed(Exception):
+    def __init__(self, message: str, code: int = USAGE) -> None:
+        super().__init__(message)
+        self.code = code
+
+
+@dataclass(frozen=True, slots=True)
+class Invocation:
+    """`instance` is the calling agent's OCF_RESOURCE_INSTANCE."""
+
+    cluster: ClusterAccess
+    instance: str
+    arguments: Sequence[str]
+
+    def parse(self, *specs: str) -> dict[str, str]:
+        """Return the given options by their first spelling. Raises CommandFailed for any other argument.
+
+        A spec lists an option's spellings, and ends in = if it takes a value: "node N uname=".
+        """
+        short, long, names = "", [], {}
+        for spec in specs:
+            spellings, takes_value = spec.rstrip("=").split(), spec.endswith("=")
+            for spelling in spellings:
+                names[spelling] = spellings[0]
+                if len(spelling) == 1:
+                    short += spelling + ":" * takes_value
+                else:
+                    long.append(spelling + "=" * takes_value)
+        try:
+            options, rest = getopt.gnu_getopt(list(self.arguments), short, long)
+        except getopt.GetoptError as error:
+            raise CommandFailed(error.msg) from None
+        if any(rest):
+            raise CommandFailed(f"unexpected argument {' '.join(rest)}")
+        return {names[option.lstrip("-")]: value for option, value in options}

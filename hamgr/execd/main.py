@@ -1,0 +1,81 @@
+"""The command line of hamgr-execd."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import sys
+import threading
+from collections.abc import Sequence
+from contextlib import closing
+from pathlib import Path
+
+from hamgr import __version__
+from hamgr.api.exits import Exit
+from hamgr.cib import history
+from hamgr.cib.local_agents import is_local
+from hamgr.cluster.state import STATE, recorded
+from hamgr.daemon import logs
+from hamgr.daemon.main import explain
+from hamgr.daemon.notify import Notifier
+from hamgr.daemon.settings import DEFAULT_PATH, Settings, SettingsError, load_settings, read_boot_id, store_config
+from hamgr.execd.service import serve
+from hamgr.local.protocol import DECLARED, PRESENT
+from hamgr.store.format import check_format
+from hamgr.store.store import Store
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    options = _build_parser().parse_args(argv)
+    try:
+        settings, base = load_settings(options.config), options.config.parent
+        if not settings.executor.agents and not options.retire:
+            raise SettingsError(f"the executor is off: {options.config} lists nothing under executor.agents")
+        logs.set_up(settings.log.level, settings.log.format, settings.node)
+        with closing(Store(store_config(settings, base))) as store:
+            check_format(store)
+            if options.retire:
+                _retire(store, settings.node)
+            else:
+                _run(settings, store, read_boot_id(base / settings.boot_id_file))
+        return Exit.OK
+    except Exception as error:  # noqa: BLE001  no traceback reaches the user
+        sentence, code = explain(error, options.config)
+        print(f"hamgr-execd: {sentence}", file=sys.stderr)
+        return code
+    finally:
+        logs.drain()
+
+
+def _build_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="hamgr-execd",
+        description="Runs OCF agents, systemd units and init scripts on this node. SIGTERM leaves resources running.",
+    )
+    default = Path(os.environ.get("HAMGR_CONFIG", DEFAULT_PATH))
+    parser.add_argument("--config", type=Path, default=default, metavar="FILE", help="hamgrd's settings file")
+    parser.add_argument("--retire", action="store_true", help="tell the cluster that this node has no executor now")
+    parser.add_argument("--version", action="version", version=f"hamgr-execd {__version__}")
+    return parser
+
+
+def _run(settings: Settings, store: Store, boot_id: str) -> None:
+    stop, notifier = threading.Event(), Notifier()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: stop.set())
+    notifier.ready()
+    serve(settings, store, boot_id, stop, notifier.alive)
+
+
+def _retire(store: Store, node: str) -> None:
+    entries = recorded(store.read(STATE)).state(node).resources
+    if active := [entry.id for entry in entries if is_local(entry.agent) and history.may_run(entry)]:
+        raise SettingsError(f"{', '.join(active)} may still run on {node}: run `hamgr standby {node}` first")
+    if not store.transact(creates={PRESENT + node: 0}, deletes=(DECLARED + node,)).succeeded:
+        raise SettingsError(f"the executor of {node} is still running: stop it, and try again in a few seconds")
+    print(f"{node} no longer has an executor")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

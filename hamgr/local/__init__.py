@@ -1,0 +1,1 @@
+"""What the leader, the CLI and the node executor share about OCF, systemd and LSB agents."""

@@ -1,0 +1,87 @@
+"""The etcd keys and messages between the leader and the node executors."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from hamgr.api.wire import from_value
+from hamgr.store.values import Json
+
+CALLS = "calls/"  # NODE/ID, written by the leader on its lease
+EXECUTORS = "executors/"  # everything that executors write
+DECLARED = "executors/declared/"  # NODE, on no lease
+PRESENT = "executors/present/"  # NODE, on the executor's lease
+REPLIES = "executors/replies/"  # the call's ID, on the call's lease
+UPDATES = "executors/updates/"  # ID; the leader deletes it when it has recorded the update
+
+TRANSIENT, PERMANENT, PROPERTY, UTILIZATION, BAN = "transient", "permanent", "property", "utilization", "ban"
+PRIVATE_PREFIX = "#private-"
+"""Marks a transient attribute that the scheduler is not asked about."""
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Declaration:
+    """A node's settings allow these agents. Their instances may run there even while its executor is down."""
+
+    boot_id: str
+    agents: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Presence:
+    """An executor is running. `serves`: it has a promoted instance, or a resource that is no clone."""
+
+    boot_id: str
+    serves: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """One action. With an interval, it repeats until its key is deleted. `meta` lacks the prefix CRM_meta_."""
+
+    token: int
+    boot_id: str
+    agent: str
+    instance: str
+    task: str
+    timeout_ms: int
+    interval_ms: int = 0
+    params: Mapping[str, str] = field(default_factory=dict)
+    meta: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Reply:
+    """The outcome of a call. `rc` is None from its beginning to its end."""
+
+    rc: int | None = None
+    reason: str = ""
+    timed_out: bool = False
+    output: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Update:
+    """A value that an agent sets, or deletes with None.
+
+    `owner` is the node of an attribute, or the resource of a utilization or ban. A ban's `name` is the node.
+    """
+
+    kind: str
+    owner: str
+    name: str
+    value: str | None
+    sender: str = ""
+    boot_id: str = ""
+
+
+def parse(kind: type[T], value: Json) -> T | None:
+    """Return the message, or None if it is malformed. Unknown fields are skipped."""
+    try:
+        return from_value(kind, value, strict=False)
+    except ValueError:
+        return None

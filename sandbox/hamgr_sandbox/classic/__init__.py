@@ -1,0 +1,1 @@
+"""Sandboxes whose nodes run OCF agents: the harness, its demo and its campaign."""

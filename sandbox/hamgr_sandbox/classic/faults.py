@@ -1,0 +1,59 @@
+"""What the demo and the campaign do to one node of a pair, and how the pair gets whole again."""
+
+from __future__ import annotations
+
+import signal
+import time
+from collections.abc import Callable, Mapping
+
+from hamgr_sandbox.classic.database import DatabasePair
+from hamgr_sandbox.demo.writer import Writer
+from hamgr_sandbox.network import Direction
+from hamgr_sandbox.plane import EXECUTOR, HAMGRD
+from hamgr_sandbox.processes import ProcessId
+
+Fault = Callable[[DatabasePair, str], object]
+
+
+def _send(service: str, number: int) -> Fault:
+    return lambda pair, node: ProcessId.of(pair.sandbox.host(node).service(service)).send(number)
+
+
+def _reboot(pair: DatabasePair, node: str) -> None:
+    pair.sandbox.crash(node)
+    pair.sandbox.start(node)
+
+
+FAULTS: Mapping[str, Fault] = {
+    "crash": lambda pair, node: pair.sandbox.crash(node),
+    "reboot": _reboot,
+    "partition": lambda pair, node: pair.sandbox.partition(node),
+    "one-way-partition": lambda pair, node: pair.sandbox.partition(node, direction=Direction.IN),
+    "freeze": lambda pair, node: pair.sandbox.freeze(node),
+    "kill-mysql": lambda pair, node: pair.run(node, "kill -KILL $(cat /run/mysqld/mysqld.pid)"),
+    "move": lambda pair, node: pair.hamgr("move", "database", pair.get_other(node)),
+    "kill-hamgrd": _send(HAMGRD, signal.SIGKILL),
+    "restart-hamgrd": _send(HAMGRD, signal.SIGTERM),
+    "freeze-hamgrd": _send(HAMGRD, signal.SIGSTOP),
+    "kill-executor": _send(EXECUTOR, signal.SIGKILL),
+    "freeze-executor": _send(EXECUTOR, signal.SIGSTOP),
+}
+
+
+def repair(pair: DatabasePair, writer: Writer) -> str:
+    """Undo all faults, and boot nodes that are off. Return the database's node once it takes writes again."""
+    for node in pair.nodes:
+        host = pair.sandbox.host(node)
+        with host.hold_power():
+            host.heal()
+            if host.process():
+                host.thaw()
+    since = time.monotonic()
+
+    def find_serving() -> str:
+        for node in pair.nodes:
+            pair.sandbox.start(node)
+        active, last = pair.find_active(), writer.acknowledged()[-1]
+        return active if last.at > max(since, time.monotonic() - 0.3) and last.server.startswith(f"{active}@") else ""
+
+    return pair.wait(find_serving, "both nodes and the database", 120)

@@ -1,0 +1,180 @@
+"""The executor's lanes on a real etcd: order, late calls, monitors, timeouts and the node's restrictions."""
+
+import os
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+from fixtures.etcd import EtcdServer, require_etcd
+from fixtures.scripted_ocf import AGENT, install_agent
+from fixtures.waiting import wait_until
+
+from hamgr.controller.local.calls import Calls
+from hamgr.daemon.settings import AllowedAgent
+from hamgr.execd.actions import Actions
+from hamgr.execd.addresses import AddressLifetimes
+from hamgr.execd.lanes import Lanes
+from hamgr.execd.ledger import Ledger
+from hamgr.execd.process import lock_instance
+from hamgr.local.catalog import Catalog
+from hamgr.local.protocol import CALLS, REPLIES, Call
+from hamgr.store import Leadership, Store, StoreConfig
+from hamgr.store.values import difference
+
+pytestmark = pytest.mark.etcd
+
+
+class Node:
+    """Calls reach its lanes only by `deliver`, so that a test decides how late they are."""
+
+    def __init__(self, store, home):
+        self.store, self.home, self.seen, self.changes = store, home, {}, []
+        self.allowed = [AllowedAgent(agent=AGENT), AllowedAgent(agent="lsb:script")]
+        install_agent(home)
+        self.actions = Actions(
+            self.allowed, Catalog(home, home), home, Ledger(home, "b"), AddressLifetimes(store, "n1")
+        )
+        self.lanes = Lanes(store, "b", home, self.actions.perform)
+        self.elect()
+
+    def elect(self):
+        self.store.transact(deletes=("leader",))
+        leadership = Leadership(self.store, "n2", ttl_s=120)
+        assert leadership.campaign()
+        self.calls = Calls(self.store, leadership, self.changes.append)
+
+    def make_call(self, task, **changes):
+        return replace(Call(self.calls.token, "b", AGENT, "r", task, 60_000, 0, {"dir": str(self.home)}), **changes)
+
+    def send(self, task, **changes):
+        return self.calls.send("n1", self.make_call(task, **changes), lambda: False)
+
+    def deliver(self, entries=None):
+        before, self.seen = self.seen, entries or self.store.read(CALLS).entries
+        self.lanes.take(difference(before, self.seen))
+
+    def ask(self, task, **changes):
+        sent = self.send(task, **changes)
+        self.deliver()
+        assert sent.ended.wait(60)
+        return sent.reply
+
+    def list_actions(self):
+        return (self.home / "r.log").read_text().split() if (self.home / "r.log").exists() else []
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory):
+    require_etcd()
+    server = EtcdServer(tmp_path_factory.mktemp("etcd") / "etcd").start()
+    yield server.endpoint
+    server.kill()
+
+
+@pytest.fixture
+def node(endpoint, tmp_path):
+    with closing(Store(StoreConfig((endpoint,), tmp_path.name))) as store:
+        made = Node(store, tmp_path)
+        watch = store.watch(store.read(REPLIES), lambda changes, _: [made.calls.note(each) for each in changes])
+        yield made
+        made.lanes.close()
+        watch.stop()
+
+
+def test_late_calls_are_void(node):
+    node.send("start")
+    node.elect()
+    node.send("start", boot_id="earlier")
+    withdrawn = node.send("start")
+    stale_view = node.store.read(CALLS).entries
+    withdrawn.is_wanted = False
+    probe = node.send("monitor")
+    node.deliver({**stale_view, **node.store.read(CALLS).entries})
+    assert probe.ended.wait(60)
+    assert (probe.reply.rc, node.list_actions()) == (7, ["monitor"])
+
+
+def test_a_new_leaders_stop_waits_for_the_old_leaders_start(node):
+    (node.home / "on-start").write_text("until [ -e go ]; do sleep 0.02; done; echo started >> r.log")
+    node.send("start")
+    node.deliver()
+    wait_until(node.list_actions)
+    node.elect()
+    stop = node.send("stop")
+    node.deliver()
+    assert not stop.ended.wait(0.2)
+    (node.home / "go").touch()
+    assert stop.ended.wait(60)
+    assert node.list_actions() == ["start", "started", "stop"]
+
+
+def test_a_restarted_executor_does_not_repeat_a_finished_action(node):
+    node.ask("start")
+    node.lanes.close()
+    node.lanes, node.seen = Lanes(node.store, "b", node.home, node.actions.perform), {}
+    assert node.ask("monitor").rc == 0
+    assert node.list_actions() == ["start", "monitor"]
+
+
+def test_monitors_repeat_on_the_node_and_report_only_changes(node):
+    node.ask("start")
+    monitor = node.send("monitor", interval_ms=10)
+    node.deliver()
+    wait_until(lambda: len(node.list_actions()) > 4)
+    (node.home / "r-.state").unlink()
+    wait_until(lambda: monitor.reply and monitor.reply.rc == 7)
+    node.ask("stop")
+    assert len(node.changes) <= 2
+    assert node.store.get(monitor.key) is None
+
+
+def test_a_timeout_kills_the_process_group_but_an_exit_does_not(node):
+    (node.home / "on-start").write_text("sleep 100 & echo $! > daemon")
+    assert node.ask("start").rc == 0
+    os.kill(int((node.home / "daemon").read_text()), 9)
+    (node.home / "on-stop").write_text("trap '' TERM; exec 9> child.lock; flock 9; sleep 1000 & wait")
+    assert node.ask("stop", timeout_ms=300).timed_out
+    with lock_instance(node.home / "child.lock"):  # free only when the child is dead
+        pass
+
+
+def test_the_exit_reason_is_reported_without_secrets(node):
+    (node.home / "on-start").write_text('echo "${OCF_EXIT_REASON_PREFIX}bad $OCF_RESKEY_password" >&2; exit 6')
+    reply = node.ask("start", params={"dir": str(node.home), "password": "hunter2"})
+    assert (reply.rc, reply.reason[:4]) == (6, "bad ")
+    assert "hunter2" not in str(reply)
+
+
+def test_parameters_are_checked_against_the_metadata(node):
+    reply = node.ask("start", params={"dirr": "x", "port": "many"})
+    assert reply.rc == 2
+    for complaint in ("no parameter 'dirr'", "needs the parameter 'dir'", "must be a number"):
+        assert complaint in reply.reason
+
+
+def test_the_nodes_settings_restrict_agents_and_parameters(node):
+    node.allowed[:] = [AllowedAgent(agent=AGENT, params={"dir": str(node.home)})]
+    extra = {"dir": str(node.home), "port": "1"}
+    for refused in ({"agent": "lsb:script"}, {"params": extra}, {"params": {}}, {"meta": {"a": "$b"}}):
+        assert [node.ask(task, **refused).rc for task in ("monitor", "start", "stop")] == [7, 4, 0]
+    assert node.list_actions() == []
+
+
+def test_what_runs_is_still_stopped_after_the_settings_exclude_it(node):
+    node.ask("start")
+    node.allowed.clear()
+    assert [node.ask(task).rc for task in ("monitor", "stop", "start")] == [0, 0, 4]
+    assert node.list_actions() == ["start", "monitor", "stop"]
+
+
+def test_a_removed_agent_proves_no_stop(node):
+    node.ask("start")
+    (node.home / "resource.d/test/Scripted").unlink()
+    assert [node.ask(task).rc for task in ("monitor", "stop")] == [1, 5]
+
+
+def test_init_scripts_have_their_own_exit_codes(node):
+    for task, action, code, rc in (("monitor", "status", 3, 7), ("monitor", "status", 4, 1), ("start", "start", 5, 5)):
+        (node.home / "script").write_text(f"#!/bin/sh\n[ $1 = {action} ] && exit {code}; exit 0")
+        (node.home / "script").chmod(0o755)
+        assert node.ask(task, agent="lsb:script", params={}).rc == rc

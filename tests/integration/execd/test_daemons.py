@@ -1,0 +1,114 @@
+"""Two hamgrds with their executors, and no Kubernetes."""
+
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+import yaml
+from fixtures.scripted_ocf import AGENT, install_agent
+from fixtures.waiting import wait_until
+
+from hamgr.cli.main import main
+from hamgr.store import Store, StoreConfig
+
+pytestmark = pytest.mark.etcd
+
+
+class Pair:
+    def __init__(self, home, endpoint):
+        self.home, self.processes = home, {}
+        install_agent(home)
+        for node in ("n1", "n2"):
+            places = {"ocf-root": str(home), "runtime-dir": str(home / node), "state-dir": str(home / node)}
+            settings = {"cluster": "default", "node": node, "etcd": {"endpoints": [endpoint]}}
+            settings |= {"kubernetes": {"enabled": False}, "heartbeats": {"enabled": False}}
+            (home / f"{node}.yaml").write_text(yaml.safe_dump(settings | {"executor": {"agents": [AGENT], **places}}))
+
+    def start(self, program, node):
+        command = [sys.executable, "-m", f"hamgr.{program}.main", "--config", str(self.home / f"{node}.yaml")]
+        self.processes[program, node] = subprocess.Popen(command)
+
+    def kill(self, program, node):
+        process = self.processes.pop((program, node))
+        process.kill()
+        process.wait()
+
+    def hamgr(self, *words):
+        return main(["--config", str(self.home / "n1.yaml"), *words])
+
+    def define(self, name, **more):
+        return {"id": name, "agent": AGENT, "params": {"dir": str(self.home)}, **more}
+
+    def apply(self, *resources):
+        document = {"cluster": "default", "nodes": ["n1", "n2"], "fencing": {"levels": ["manual"]}}
+        document["constraints"] = [{"location": {"resource": "r", "node": "n1", "score": 1}}]
+        (self.home / "c.yaml").write_text(yaml.safe_dump(document | {"resources": resources}))
+        assert self.hamgr("apply", "-f", str(self.home / "c.yaml")) == 0
+
+    def read(self, name):
+        return (self.home / name).read_text().splitlines() if (self.home / name).exists() else []
+
+    def list_changes(self):
+        return [line for line in self.read("r.log") if not line.startswith("monitor")]
+
+
+@pytest.fixture
+def pair(etcd_server, tmp_path_factory):
+    made = Pair(tmp_path_factory.mktemp("p"), etcd_server.endpoint)  # short, for the sockets' paths
+    try:
+        for node in ("n1", "n2"):
+            made.start("daemon", node)
+            made.start("execd", node)
+        with closing(Store(StoreConfig((etcd_server.endpoint,)))) as store:
+            wait_until(
+                lambda: all(len(store.read(each).entries) == 2 for each in ("members/", "executors/present/")), 60
+            )
+        yield made
+    finally:
+        for each in list(made.processes):
+            made.kill(*each)
+
+
+def test_promotion_notifications_and_migration(pair):
+    (pair.home / "on-start").write_text('[ $node = n2 ] && "$HA_SBIN_DIR/crm_master" -l reboot -v 10')
+    (pair.home / "on-notify").write_text(
+        "env > $node.env; mv $node.env $OCF_RESKEY_CRM_meta_notify_type-$OCF_RESKEY_CRM_meta_notify_operation-$node"
+    )
+    (pair.home / "on-migrate_to").write_text("echo to $OCF_RESKEY_CRM_meta_migrate_target >> r.log")
+    clone = {"clone": "set", "of": pair.define("db"), "promotable": True, "meta": {"notify": True}}
+    pair.apply(clone, pair.define("r", meta={"allow-migrate": True}))
+    wait_until(lambda: pair.read("post-promote-n1"), 60)
+    given = {line.removeprefix("OCF_RESKEY_CRM_meta_") for line in pair.read("post-promote-n1")}
+    assert given >= {"OCF_RESOURCE_INSTANCE=db", "master_max=1", "clone_max=2", "notify=true", "timeout=20000"}
+    assert given >= {"notify_promote_uname=n2", "notify_master_uname= "}
+    assert given & {"notify_slave_uname=n1 n2", "notify_slave_uname=n2 n1"}
+
+    assert pair.hamgr("wait") == 0
+    assert pair.hamgr("move", "r", "n2") == 0
+    expected = ["start n1", "migrate_to n1", "to n2", "migrate_from n2", "stop n1"]
+    wait_until(lambda: pair.list_changes() == expected, 60, pair.list_changes)
+
+
+@pytest.mark.long
+def test_a_start_that_outlives_its_executor_ends_before_the_stop(pair):
+    (pair.home / "on-start").write_text("until [ -e go ]; do sleep 0.05; done; echo started >> r.log")
+    pair.apply(pair.define("r"))
+    wait_until(pair.list_changes, 60)
+    pair.kill("execd", "n1")
+    assert pair.hamgr("move", "r", "n2") == 0
+    pair.start("execd", "n1")
+    assert pair.hamgr("wait", "--timeout", "4s") != 0
+    assert pair.list_changes() == ["start n1"]
+    (pair.home / "go").touch()
+    wait_until(lambda: pair.list_changes()[-3:] == ["stop n1", "start n2", "started"], 60, pair.list_changes)
+
+
+@pytest.mark.long
+def test_a_lost_node_blocks_its_resource_until_the_operator_confirms(pair):
+    pair.apply(pair.define("r"))
+    wait_until(lambda: pair.read("r-n1.state"), 60)
+    pair.kill("execd", "n1")
+    pair.kill("daemon", "n1")
+    wait_until(lambda: pair.list_changes() == ["start n1"] and pair.hamgr("fence", "--confirm", "n1", "--yes") == 0, 60)
+    wait_until(lambda: pair.list_changes() == ["start n1", "start n2"], 60, pair.list_changes)

@@ -1,0 +1,100 @@
+"""An address or a local process starts elsewhere only with its own proof."""
+
+from dataclasses import replace
+
+import pytest
+from fixtures.leader_world import FILE, POWER_FENCING, World, cluster_file
+
+from hamgr.cib import history
+from hamgr.cli.main import main
+from hamgr.cluster.fence_targets import PodTarget
+from hamgr.cluster.local_proofs import find_unprovable
+from hamgr.cluster.membership import Limits, MembershipState, NodeView, judge
+from hamgr.fencer.level import PlannedFence
+from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.observe import discover
+from hamgr.fencer.reasons import reason
+from hamgr.fencer.topology import FencingConfig, LevelConfig
+from hamgr.kube.absent import no_kube
+
+VIP = "{id: vip, agent: 'ocf:heartbeat:IPaddr2', params: {ip: 192.0.2.1}}"
+BOUNDED = VIP.replace("}}", ", hamgr_max_overlap: 10s}}")
+DISK = "{id: data, agent: volume, params: {claim: data}}"
+
+
+def with_group(*members):
+    return f"{FILE}  - {{group: g, members: [{', '.join(members)}]}}\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "complaint"),
+    [
+        (with_group(VIP), "level volume does not remove"),
+        (with_group("{id: unit, agent: 'systemd:a'}") + "fencing: {levels: [node]}", "with a device"),
+        (with_group(VIP) + "fencing: {levels: [manual], topology: [{node: n2, levels: [volume]}]}", "on n2"),
+        (with_group(VIP) + POWER_FENCING + "options: {stonith-enabled: false}", "enable fencing"),
+        (with_group(VIP) + POWER_FENCING + "defaults: {resources: {requires: quorum}}", "requires: quorum"),
+        (with_group(BOUNDED), "in front of a fenced disk"),
+        (with_group(DISK, BOUNDED.replace("10s", "1s")), "5s or more"),
+        (with_group(DISK, BOUNDED.replace("IPaddr2", "Filesystem")), "only ocf:heartbeat:IPaddr2"),
+    ],
+    ids=lambda value: value[-20:],
+)
+def test_verify_refuses_a_file_without_a_proof(tmp_path, capsys, text, complaint):
+    (tmp_path / "c.yaml").write_text(text)
+    assert main(["verify", str(tmp_path / "c.yaml")]) == 78
+    assert complaint in capsys.readouterr().err
+
+
+def test_one_sufficient_level_or_a_bounded_overlap_is_accepted():
+    for text in (with_group(DISK, BOUNDED), with_group(VIP) + "fencing: {levels: [volume, watchdog]}"):
+        assert list(find_unprovable(cluster_file(text))) == []
+
+
+def find_objection(level, target):
+    found = LEVELS[level].unfit(
+        PlannedFence(LevelConfig(level), target, discover(no_kube(), target, ""), FencingConfig())
+    )
+    return found and found.code
+
+
+def test_neither_a_detach_nor_killing_pods_proves_an_address_gone():
+    world = World.at_rest(with_group(VIP))
+    (node,) = world.where("vip")
+    for text in (world.text, FILE, with_group(BOUNDED)):  # what counts is how it was started
+        world.text = text
+        world.lead()
+        target = replace(world.leader.targets.node(node), self_fence_s=4.0)
+        assert find_objection("volume", target) == "outlives-disks"
+        assert find_objection("watchdog", replace(target, only_kills=True)) == "no-reset"
+        assert find_objection("watchdog", target) is None
+
+
+def test_a_detach_suffices_for_an_address_with_a_bounded_overlap():
+    world = World.at_rest(with_group(BOUNDED))
+    assert find_objection("volume", world.leader.targets.node(*world.where("vip"))) is None
+
+
+def test_the_fence_of_a_pod_does_not_stop_the_address_in_its_group():
+    world = World.at_rest(with_group("{id: app, agent: dummy}", VIP))
+    (node,) = world.where("vip")
+    pod = PodTarget("default", f"app-{node}", "app", node)
+    world.fenced(world.leader.fence_orders.fence_pod(pod, reason("operator", user="me"), "me"))
+    running = {entry.id for entry in world.cluster_state.state(node).resources if history.may_run(entry)}
+    assert running & {"app", "vip"} == {"vip"}
+
+
+@pytest.mark.parametrize(
+    ("before", "view", "after"),
+    [
+        ("member", NodeView(left=True, executor=True), "kubelet"),
+        ("member", NodeView(executor=True), "kubelet"),
+        ("member", NodeView(executor=True, promised=True), "lost"),
+        ("member", NodeView(member=True, silent=True, executor=True), "lost"),
+        ("member", NodeView(member=True, executor=False), "member"),
+        ("kubelet", NodeView(left=True, executor=False), "lost"),
+        ("fenced", NodeView(executor=True), "fenced"),
+    ],
+)
+def test_the_executor_vouches_for_a_node_without_hamgrd(before, view, after):
+    assert judge(MembershipState(before), view, Limits()) == after
