@@ -15,12 +15,12 @@ from pydantic_core import PydanticUndefined
 
 from hamgr.cib.options import ALERT, CLONE, CLUSTER, GROUP, OPERATION, PRIMITIVE, Option
 from hamgr.clusterfile.values import Duration
-from hamgr.daemon.settings import DaemonSection, Settings
+from hamgr.daemon.settings import AllowedAgent, DaemonSection, Settings
 
 PAGE = Path(__file__).parents[1] / "docs" / "reference-options.md"
 
 _DURATION = get_args(Duration)[1]  # by what a setting is known as one
-_WORDS = {bool: "boolean", int: "integer", str: "text", Path: "path"}
+_WORDS = {AllowedAgent: "agent", bool: "boolean", int: "integer", str: "text", Path: "path"}
 
 _HEAD = """\
 <!-- Rendered from hamgr/cib/options.py and hamgr/daemon/settings.py by `make docs`; do not edit. -->
