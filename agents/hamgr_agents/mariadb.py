@@ -32,6 +32,7 @@ from hamgr_agents.observation import access
 from hamgr_agents.passwords import PasswordSource, find_password
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
+from hamgr_agents.pre_stop import has_template_hook
 from hamgr_agents.sql import (
     LOCK_WAIT_TIMEOUT,
     STARVING,
@@ -211,7 +212,7 @@ class MariaDbAgent(PodAgent):
         """Shut down a server that still accepts logins: mysqld_safe as process 1 does not pass SIGTERM on."""
         import pymysql
 
-        has_hook = any((each.get("lifecycle") or {}).get("preStop") for each in pod["spec"]["containers"])
+        has_hook = any(map(has_template_hook, pod["spec"]["containers"]))
         if has_hook or not address_of(pod) or not is_terminating(pod) or self._patience.hung(ctx):
             return
         login = replace(self._some_login(ctx, pod)[0], bound_s=_TURN_S)

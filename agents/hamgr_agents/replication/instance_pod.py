@@ -1,6 +1,6 @@
 """The pod of an instance of a replicated set: the operator's template, and what hamgr adds to it.
 
-The server's container stays as it is but for arguments, so a restart of it by its kubelet is a plain one: read-only,
+The server's container only gets arguments and a hook, so a restart by its kubelet is a plain one: read-only,
 following nobody, acknowledging nothing alone. What may happen to the data only once is done by an init container, which
 runs when the pod starts.
 """
@@ -18,6 +18,7 @@ from typing import Any
 from hamgr.kube.objects import Obj
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
+from hamgr_agents.pre_stop import OWN_HOOK
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
@@ -142,6 +143,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     if server.admin.from_file:
         donor["env"].append({"name": "HAMGR_TRIM", "value": "1"})
     _mount_passwords(spec, donor, server)
+    _add_pre_stop(main, donor)
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
     spec["initContainers"] = [*(spec.get("initContainers") or []), prepare]
@@ -236,6 +238,16 @@ def _mount_passwords(spec: Obj, donor: Obj, server: Server) -> None:
     spec["volumes"] = [*(spec.get("volumes") or []), volume]
     mount = {"name": _PASSWORDS_VOLUME, "mountPath": _PASSWORDS, "readOnly": True}
     donor["volumeMounts"] = [*(donor.get("volumeMounts") or []), mount]
+
+
+def _add_pre_stop(main: Obj, donor: Obj) -> None:
+    """Add the hook, which logs in as the sidecar does. A container has only one, so the template's own is kept."""
+    lifecycle = main.get("lifecycle") or {}
+    if not lifecycle.get("preStop"):
+        command = ["sh", "-c", _script("pre_stop.sh"), OWN_HOOK]
+        main["lifecycle"] = {**lifecycle, "preStop": {"exec": {"command": command}}}
+        main["env"] = [*(main.get("env") or []), *donor["env"]]
+        main["volumeMounts"] = list(donor["volumeMounts"])
 
 
 def _script(name: str) -> str:

@@ -19,7 +19,7 @@ def draw_with_slow_detach(seed: int) -> Schedule:
     if any(fault.when_alone for fault in usual.faults):  # it loses a master for which no proof may be given
         return replace(usual, faults=(Fault(storage, 0.0, round(_WITNESSED_S + detach_s, 2)), *usual.faults))
     loss, fenced_s = _draw_loss(chance)
-    delay_s = fenced_s + chance.uniform(-1.0, 3.0)
+    delay_s = fenced_s + chance.uniform(0.0, 3.0)
     later = (replace(fault, at_s=round(fault.at_s + delay_s, 2)) for fault in usual.faults)
     return replace(usual, faults=(Fault(storage, 0.0, round(fenced_s + detach_s, 2)), *loss, *later))
 

@@ -1,8 +1,11 @@
 """The replication proof on real servers. The old master keeps running, and its clients and replicas still reach it."""
 
+import os
 import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 
 import pymysql
 import pytest
@@ -116,19 +119,30 @@ def test_the_proof_survives_a_restart_of_either_server(databases):
     assert servers.promote(1).has_all
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("attempt", range(10))
-def test_a_shutdown_of_the_isolated_master_acknowledges_no_waiting_commit(databases, attempt):
-    """Its kubelet sends SIGTERM when it learns that the pod was deleted. Commits wait in groups."""
+def run_pre_stop(database):
+    login = {"HOST": "127.0.0.1", "PORT": str(database.port), "USER": "root", "ADMIN_PASSWORD": "secret"}
+    variables = {f"HAMGR_{name}": value for name, value in login.items()}
+    subprocess.run(["sh", Path(tending.__file__).with_name("pre_stop.sh")], env=os.environ | variables, check=True)
+
+
+@pytest.mark.parametrize("waited_ms", [600, *(pytest.param(ms, marks=pytest.mark.long) for ms in [0, 600] * 6)])
+def test_a_shutdown_of_the_isolated_master_acknowledges_no_waiting_commit(databases, waited_ms):
+    """Its kubelet ends it on learning that the pod was deleted. Without the hook, this loses rows in some runs."""
     servers = started(databases, 2)
     old = servers.databases[0]
-    old.sql(f"SET GLOBAL binlog_commit_wait_count = {4 * (attempt % 2)}")
-    with Writer(old.port) as one, Writer(old.port, first=10**6) as other:
+    old.sql("SET GLOBAL binlog_commit_wait_count = 4")
+    with Writer(old.port, patience_s=60) as one, Writer(old.port, first=10**6, patience_s=60) as other:
         wait_until(lambda: len(other.acknowledged) > 20)
         lose_master(servers)
         isolate_master(servers.group(1), 0)
-        await_waiting_commit(old)
+        await_waiting_commit(old, waited_ms)
+        run_pre_stop(old)
+        wait_until(lambda: not any(client.is_alive() for client in (*one.threads, *other.threads)))
+        with pytest.raises(pymysql.MySQLError), Session(old.login("app", "app")) as newcomer:
+            newcomer.rows("SELECT 1")
         old.signal(signal.SIGTERM)
+        if waited_ms:
+            old.process.wait(30)
     assert one.acknowledged | other.acknowledged <= promote_best(servers).ids()
 
 

@@ -1,0 +1,12 @@
+"""Tells hamgr's own preStop hook from that of an operator's template."""
+
+from __future__ import annotations
+
+from hamgr.kube.objects import Obj
+
+OWN_HOOK = "hamgr-pre-stop"
+
+
+def has_template_hook(container: Obj) -> bool:
+    hook = (container.get("lifecycle") or {}).get("preStop") or {}
+    return bool(hook) and OWN_HOOK not in (hook.get("exec") or {}).get("command", ())
