@@ -465,8 +465,10 @@ def _roll(stage: SetCluster, *order: str) -> None:
 
 _ITS_DISK, _PROMOTED = "it has its disk", "it has every acknowledged write"
 PAIR = (
-    Incident("false alarm about the master's host", _false_alarm(leads=False), "still sends to", stays=True),
-    Incident("false alarm about the host of master and leader", _false_alarm(leads=True), "still sends to", stays=True),
+    Incident("false alarm about the master's host", _false_alarm(leads=False), "still replicates to", stays=True),
+    Incident(
+        "false alarm about the host of master and leader", _false_alarm(leads=True), "still replicates to", stays=True
+    ),
     Incident("master killed", _killed, _ITS_DISK, stays=True),
     Incident("master's node drained", _drained, "has every transaction of", stays=False),
     Incident(

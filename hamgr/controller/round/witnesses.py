@@ -70,8 +70,8 @@ class Witnesses:
         if now - last > self._bound_s:  # evidence that flickers does not begin the count anew
             first = now
             text = (
-                f"node {node} is silent, but its master still sends to {', '.join(sorted(names))}: "
-                f"it is given {self._bound_s:g} s to be heard again"
+                f"node {node} is not responding, but its master still replicates to {', '.join(sorted(names))}: it "
+                f"has {self._bound_s:g} s to respond"
             )
             self._parts.recorder.emit("witnessed", text, level="warning", node=node)
         self._doubted[node] = (first, now)
