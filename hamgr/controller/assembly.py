@@ -9,10 +9,12 @@ from hamgr.cluster.state import SETS, STATE, TEMPLATES, ClusterState, WriteQueue
 from hamgr.controller.apart import BackgroundPlanner, Submit
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
-from hamgr.controller.events import Event, FenceChanged, OperationEnded
+from hamgr.controller.events import Event, FenceChanged, OperationEnded, StoreChanged
+from hamgr.controller.execution.local.link import ExecutorLink
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.fencing.guard import FenceGuard
+from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
 from hamgr.controller.settings import ControllerSettings
@@ -88,7 +90,7 @@ def assemble(
         may_act=leadership.valid,
         may_begin=lambda: not is_busy(),
     )
-    return Parts(
+    parts = Parts(
         settings=settings,
         leader_id=leadership.id,
         cluster_name=deps.executor_deps.cluster,
@@ -104,6 +106,9 @@ def assemble(
         clock=deps.clock,
         now=deps.now,
     )
+    link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
+    background.closing.callback(link.close)
+    return replace(parts, sync_executors=link.advance)
 
 
 def make_fences(
@@ -128,7 +133,7 @@ def make_fences(
         ),
         past.fences,
         guard=guard,
-        describe=targets.node,
+        describe=lambda node: add_local_resources(parts, targets.node(node)),
         boots=observations.boots,
         rejoin=background.rejoin,
         fence_cleanup=background.fence_cleanup,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import replace
 
 from hamgr.controller.configuration.config_map import ConfigMapSource
@@ -44,6 +45,7 @@ class Background:
         self.stamping = Stamping(stamps, deps.cache, cluster, on_stamped, deps.clock)
         self.gate = replace(leads, closed=self.stamping.why_closed)
         self.kube = None if bare is None else bare.behind(self.gate)
+        self.closing = ExitStack()  # for threads of parts that are made later
         self.rejoin = Rejoin(self.kube, deps.clock)
         self.fence_cleanup = FenceCleanup(self.kube, cluster, leadership.valid, deps.clock)
         self.workloads = Workloads(self.kube, deps.clock)
@@ -91,3 +93,4 @@ class Background:
         self.endings.close()
         self.images.close()
         self.inquiries.shutdown(wait=False, cancel_futures=True)
+        self.closing.close()

@@ -41,3 +41,4 @@ class Parts:
     now: Callable[[], float]
     wake: Callable[[], None] = lambda: None  # has a round made; for any thread
     executors: Executors = field(default_factory=Executors)
+    sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`

@@ -50,7 +50,11 @@ def imported_fencing(ledger: Ledger, cib: model.Cib) -> Raw:
         key = (level.target, level.target_pattern, level.target_attribute, level.target_value)
         targets.setdefault(key, []).append(level)
     add(raw, "topology", [entry for key, levels in targets.items() if (entry := _topology(ledger, key, levels))])
-    if raw.get("devices"):
+    if ledger.has_local:
+        raw["levels"] = ["node", "manual"] if raw.get("devices") else ["manual"]
+        levels = ", ".join(raw["levels"])
+        ledger.notes.append(f"fencing: local resources need their node proved off, so the levels are {levels}")
+    elif raw.get("devices"):
         ledger.notes.append(
             "fencing: the devices are imported, but no level uses them unless the topology does; "
             "choose levels (volume, node, watchdog, manual): docs/fencing.md"

@@ -26,6 +26,7 @@ class Ledger:
         self.nodes: dict[str, str] = {}  # what they are called now, by their old name
         self.resources: set[str] = set()
         self.devices: set[str] = set()
+        self.has_local = False  # whether a resource needs a node executor
         self.tags: dict[str, list[str]] = {}
         self.descriptions = dict(descriptions)  # those not imported yet, by id
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 
 from hamgr.cib import model
-from hamgr.clusterfile.agents import name_of, why_not_run
+from hamgr.cib.local_agents import is_local
+from hamgr.clusterfile.agents import able, name_of, why_not_run
 from hamgr.clusterfile.options import CLONE_META, GROUP_META, OPERATION_META, PRIMITIVE_META
 from hamgr.importer.ledger import Ledger, Raw, add, plain_sets
 
@@ -27,6 +28,11 @@ def _primitive(ledger: Ledger, primitive: model.Primitive) -> Raw:
     ledger.resources.add(primitive.id)
     if trouble := why_not_run(ledger.agents, primitive.agent):
         ledger.notes.append(f"resource {primitive.id}: {trouble}")
+    elif is_local(primitive.agent):
+        ledger.has_local = True
+        instead = able(ledger.agents, lambda can: primitive.agent.type in can.replaces)
+        hint = f"; for a pod, use the agent {instead} instead" if instead else ""
+        ledger.notes.append(f"resource {primitive.id}: list {name_of(primitive.agent)} in executor.agents{hint}")
     if primitive.template:
         ledger.notes.append(
             f"resource {primitive.id}: the settings of template {primitive.template} are now part of it"

@@ -15,9 +15,9 @@ from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.local_agents import is_local
 from hamgr.clusterfile.agents import capabilities_of, registry_name
+from hamgr.controller.execution.local.meta import prepare_operation
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
 from hamgr.controller.fencing.priority_delay import priority_delay_s
-from hamgr.controller.local.meta import prepare_operation
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.followers import as_expected, has_nothing_to_do, in_its_role
 from hamgr.controller.transition.last_start import (

@@ -25,6 +25,7 @@ from hamgr.cluster.membership import TEXTS, UP, MembershipState
 from hamgr.cluster.tree import tree
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.controller.disks.inquiry import look
+from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests import sets
@@ -250,7 +251,7 @@ class RequestHandlers:
         pod = self._pod(name)
         node = name if pod is None else pod.node
         levels = self._levels(node, order.level)
-        target = self._targets.node(node) if pod is None else self._targets.pod(pod)
+        target = add_local_resources(self._parts, self._targets.node(node)) if pod is None else self._targets.pod(pod)
         fences = self._fences
         return Inquiry(lambda: _as_answer(fences.plan(target, levels)))
 

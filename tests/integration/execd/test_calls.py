@@ -9,7 +9,7 @@ from fixtures.etcd import EtcdServer, require_etcd
 from fixtures.scripted_ocf import AGENT, install_agent
 from fixtures.waiting import wait_until
 
-from hamgr.controller.local.calls import Calls
+from hamgr.controller.execution.local.calls import Calls
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.actions import Actions
 from hamgr.execd.addresses import AddressLifetimes

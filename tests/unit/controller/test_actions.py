@@ -123,7 +123,7 @@ def test_what_is_not_said_has_a_default(stage: DemoCluster) -> None:
 
 @pytest.mark.parametrize(
     ("agent", "name"),
-    [(POD, "pod"), (Agent("ocf", "pod"), "pod"), (Agent("ocf", "pod", "acme"), "acme:pod")],
+    [(POD, "pod"), (Agent("ocf", "pod"), "pod"), (Agent("ocf", "pod", "acme"), "ocf:acme:pod")],
 )
 def test_agents_of_others_are_named_with_their_provider(stage: DemoCluster, agent: Agent, name: str) -> None:
     stage.begin(replace(START, agent=agent))

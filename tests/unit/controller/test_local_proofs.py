@@ -10,6 +10,7 @@ from hamgr.cli.main import main
 from hamgr.cluster.fence_targets import PodTarget
 from hamgr.cluster.local_proofs import find_unprovable
 from hamgr.cluster.membership import Limits, MembershipState, NodeView, judge
+from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.observe import discover
@@ -64,7 +65,7 @@ def test_neither_a_detach_nor_killing_pods_proves_an_address_gone():
     for text in (world.text, FILE, with_group(BOUNDED)):  # what counts is how it was started
         world.text = text
         world.lead()
-        target = replace(world.leader.targets.node(node), self_fence_s=4.0)
+        target = replace(add_local_resources(world.parts, world.leader.targets.node(node)), self_fence_s=4.0)
         assert find_objection("volume", target) == "outlives-disks"
         assert find_objection("watchdog", replace(target, only_kills=True)) == "no-reset"
         assert find_objection("watchdog", target) is None
@@ -72,7 +73,8 @@ def test_neither_a_detach_nor_killing_pods_proves_an_address_gone():
 
 def test_a_detach_suffices_for_an_address_with_a_bounded_overlap():
     world = World.at_rest(with_group(BOUNDED))
-    assert find_objection("volume", world.leader.targets.node(*world.where("vip"))) is None
+    target = add_local_resources(world.parts, world.leader.targets.node(*world.where("vip")))
+    assert find_objection("volume", target) is None
 
 
 def test_the_fence_of_a_pod_does_not_stop_the_address_in_its_group():

@@ -95,7 +95,7 @@ def test_plain_restart_has_no_field_that_a_released_leader_refuses():
     assert to_value(api.Restart("a")) == {"resource": "a"}
 
 
-@pytest.mark.parametrize("agent", ["ocf:heartbeat:IPaddr2", "systemd:nginx"])
+@pytest.mark.parametrize("agent", ["ocf:pacemaker:remote", "upstart:nginx"])
 def test_file_with_an_agent_that_cannot_run_is_not_applied(agent):
     text = FILE.replace("disk, agent: dummy", f"vip, agent: '{agent}'")
     with pytest.raises(CommandError, match="cannot run") as refused:

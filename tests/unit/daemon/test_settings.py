@@ -22,6 +22,7 @@ from hamgr.daemon.settings import (
     read_boot_id,
     store_config,
 )
+from hamgr.execd import service
 
 PAGE = Path(__file__).parents[3] / "docs/reference-options.md"
 MINIMAL = "cluster: shop\nnode: n1\netcd: {endpoints: ['http://127.0.0.1:2379']}\n"
@@ -225,6 +226,9 @@ def built(tmp_path: Path, changed: dict[str, object]) -> list[object]:
 
 @pytest.mark.parametrize("key", leaves(Settings))
 def test_every_setting_reaches_something(tmp_path: Path, key: str) -> None:
+    if key.startswith("executor."):
+        assert key.replace("executor", "section").replace("-", "_") in Path(service.__file__).read_text()
+        return
     if key in READ_DIRECTLY:
         attribute = "settings." + key.replace("-", "_")
         sources = (Path(wiring.__file__).parent / name for name in ("wiring.py", "main.py", "heartbeats.py"))

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+import threading
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 
-from hamgr.controller.local.agent import LocalAgent
-from hamgr.controller.local.calls import Calls
-from hamgr.controller.local.updates import record_update
+from hamgr.controller.execution.local.agent import LocalAgent
+from hamgr.controller.execution.local.calls import Calls
+from hamgr.controller.execution.local.updates import record_update
 from hamgr.controller.parts import Parts
 from hamgr.local.protocol import EXECUTORS, REPLIES, UPDATES, Update, parse
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
 from hamgr.store.store import Store
 from hamgr.store.values import Change, difference
-from hamgr.store.watch import Watch
+from hamgr.store.watch import OnChange, Watch
 
 _BATCH = 100
 
@@ -23,27 +24,30 @@ _BATCH = 100
 class ExecutorLink:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, store: Store, leadership: Leadership, wake: Callable[[], None]) -> None:
+    def __init__(self, parts: Parts, store: Store, leadership: Leadership, on_change: OnChange) -> None:
+        """on_change: wakes the control loop. Raises StoreError."""
         self._parts = parts
         self._store = store
         self._leadership = leadership
-        self._wake = wake
+        self._on_change = on_change
         self._calls = calls = Calls(store, leadership, parts.executor.poke)
         self._updates: deque[Change] = deque()
         self._recorded: list[str] = []
         self._seen: object = ({}, {})
         executors = parts.executors
         parts.agents.make_local = lambda name: LocalAgent(name, calls, executors)
+        self._watch: Watch | None = None
+        self._snapshot = store.read(EXECUTORS)
+        self._note(difference({}, self._snapshot.entries), self._snapshot.revision)
 
-    def begin(self) -> Watch:
-        """Raises StoreError."""
-        snapshot = self._store.read(EXECUTORS)
-        self._note(difference({}, snapshot.entries))
-        return self._store.watch(snapshot, lambda changes, _revision: self._note(changes))
+    def close(self) -> None:
+        if self._watch is not None:  # it may have to wait for etcd, which must not delay the end of running actions
+            threading.Thread(target=self._watch.stop, name="end of watch", daemon=True).start()
 
     def advance(self) -> None:
         """Record the agents' updates, acknowledge them, and delete finished calls. Raises Deposed."""
         parts = self._parts
+        self._watch = self._watch or self._store.watch(self._snapshot, self._note)
         if (seen := (parts.executors.declared.copy(), parts.executors.present.copy())) != self._seen:
             self._seen = seen
             parts.transitions.ask_again("a node's executor has started or stopped")
@@ -58,7 +62,7 @@ class ExecutorLink:
                 del self._recorded[:_BATCH]
             self._calls.sweep(lambda: {op.identity for op in parts.executor.recurring()})
 
-    def _note(self, changes: Iterable[Change]) -> None:
+    def _note(self, changes: Iterable[Change], revision: int) -> None:
         for change in changes:
             if change.key.startswith(REPLIES):
                 self._calls.note(change)
@@ -66,4 +70,4 @@ class ExecutorLink:
             if change.key.startswith(UPDATES) and change.entry is not None:
                 self._updates.append(change)
             self._parts.executors.note(change)
-            self._wake()
+            self._on_change([change], revision)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from hamgr.controller.local.calls import Calls, Sent
-from hamgr.controller.local.meta import PREFIX
+from hamgr.controller.execution.local.calls import Calls, Sent
+from hamgr.controller.execution.local.meta import PREFIX
 from hamgr.controller.nodes.executors import Executors
 from hamgr.executor.agent import RAN_HERE, ActionContext, ActionResult, ActionTimeout, Agent
 from hamgr.executor.metadata import Action, Metadata
