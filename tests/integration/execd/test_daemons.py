@@ -27,7 +27,7 @@ class Pair:
 
     def start(self, program, node):
         command = [sys.executable, "-m", f"hamgr.{program}.main", "--config", str(self.home / f"{node}.yaml")]
-        self.processes[program, node] = subprocess.Popen(command)
+        self.processes[program, node] = subprocess.Popen(command, start_new_session=True)
 
     def kill(self, program, node):
         process = self.processes.pop((program, node))
