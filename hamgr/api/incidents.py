@@ -16,6 +16,7 @@ _AFTERMATH_S = 5.0
 _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning of another story, if of any
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
+_TOLD |= {"node_awaited", "isolated", "not_isolated"}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
 _STOPS = ("stop", "demote")
@@ -454,7 +455,7 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, "application", event.text)
             case "refused" | "waiting":
                 yield _Happened(at, event.code, event.text)
-            case "fencing_held":
+            case "fencing_held" | "node_awaited" | "isolated" | "not_isolated":
                 yield _Happened(at, "fence", event.text)
             case "transition_ended" if noted is ends[-1]:
                 yield _Happened(at, "ended", event.text)

@@ -19,7 +19,7 @@ from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cluster.bars import bar_id
-from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import STATE, ClusterState, recorded
 from hamgr.cluster.tree import Configured, primitives, tree
@@ -92,6 +92,7 @@ class Live:
     def usual_ms(self) -> dict[str, int]:
         """For how long each resource was away when it was last stopped and started, by the records of its parts.
 
+        Disks count with their driver's times.
         Not of clones: their other instances go on, and a role changes without a start.
         """
         took: dict[str, int] = {}
@@ -101,6 +102,10 @@ class Live:
                     if op.operation in ("start", "stop") and op.rc == 0:
                         key = f"{entry.id.partition(':')[0]} {op.operation}"
                         took[key] = max(took.get(key, 0), op.exec_time)
+        for name, times in self.snapshot.activity.disk_times.items():
+            primitive = self.snapshot.configured.primitives.get(name)
+            if primitive is not None and holds_disk(self.cluster_file.agents, primitive):
+                took |= {f"{name} stop": times.detach_ms, f"{name} start": times.attach_ms}
         return {
             top.id: sum(took.get(f"{part} {task}", 0) for part in self.parts(top.id) for task in ("stop", "start"))
             for top in self.cib().resources

@@ -16,6 +16,7 @@ from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
+from hamgr.planner.fence_cost import describe_slow_storage
 from hamgr.planner.preview import roles_of
 from hamgr.planner.stages import plan
 from hamgr.scheduler.engine import run
@@ -68,11 +69,15 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     names = {name for account in found for name in (account.resource, base_of(account.resource))}
     waits = [wait for wait in planned.list_waits() if wait.resource in names]
     remedies = what_helps(work, resource, node)
+    disks = {times for name, times in live.snapshot.activity.disk_times.items() if name in names}
     if output != TEXT:
         document = {"why": render.plain(found), "waiting": list(map(asdict, waits)), "would-change": remedies}
+        document["storage"] = [asdict(times) for times in sorted(disks, key=str)]
         click.echo(as_document(document, output))
         return Exit.OK
     click.echo(fitted("\n\n".join(_told(found, remedies, node))))
+    for text in describe_slow_storage(live.cluster_file.fencing, disks):
+        click.echo(fitted(f"\nStorage: {text}"))
     if waits:
         click.echo(fitted("\n".join(["", "Waiting:", *(f"  * {wait}" for wait in waits)])))
     return Exit.OK

@@ -24,6 +24,7 @@ from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.removal import leaving
+from hamgr.cluster.storage_times import STORAGE_TIMES, Samples, read_samples
 from hamgr.scheduler.transition import GraphAction
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
@@ -125,6 +126,7 @@ class ClusterState:
         self._rules: tuple[NodeRule, ...] = ()
         self._bars: Bars = {}
         self._homes: Homes = frozenset()
+        self.storage_samples: Samples = {}
         self._config_owner = ""
         self._call_id = 0
         self._transition = 0
@@ -147,6 +149,8 @@ class ClusterState:
                     self._bars = {rsc: _texts(nodes) for rsc, nodes in _expect(value, dict).items()}
                 elif key == CONFIG_OWNER:
                     self._config_owner = _expect(value, str)
+                elif key == STORAGE_TIMES:
+                    self.storage_samples = read_samples(value)
                 elif key == HOMES:
                     self._homes = homes.from_json(value)
                 elif key.startswith(NODES):
@@ -344,6 +348,11 @@ class ClusterState:
         """Take over which nodes resources cannot be on."""
         self._bars = bars
         self._journal.put(BARS, {resource: dict(nodes) for resource, nodes in bars.items()})
+
+    def set_storage_samples(self, samples: Samples) -> None:
+        self.storage_samples = samples
+        plain = {driver: {name: list(values) for name, values in own.items()} for driver, own in samples.items()}
+        self._journal.put(STORAGE_TIMES, plain)
 
     def set_config_owner(self, place: str) -> None:
         """Say in which ConfigMap the cluster file is kept; empty: in none, so that operators apply it."""

@@ -133,6 +133,7 @@ class Fencing(Section):
     drivers: tuple[str, ...] = ()  # CSI drivers known to detach at the storage, besides the built-in list
     devices: tuple[FenceDevice, ...] = ()
     topology: tuple[FenceTarget, ...] = ()
+    wait: Duration | None = None  # for a silent node without a primary; default: by how slowly its disks move
     max_fences: Annotated[int, Field(ge=1)] = 5  # ... in the time of max-fences-interval, then a person must look
     max_fences_interval: Duration = "10min"
     fence_loop_interval: Duration = "1h"  # a node fenced three times within this time is left alone for a while

@@ -96,7 +96,7 @@ class Leader:
         self._put_off: list[Callable[[], None]] = []
         self._clock, self._now = parts.clock, parts.now
         self.fences, self.targets, self.disks = fences, targets, disks
-        self.node_monitor = NodeMonitor(parts, fences, settled)
+        self.node_monitor = NodeMonitor(parts, fences, settled, disks.timing)
         self.start_records = StartRecords(parts.cluster, parts.cluster_state, parts.agents)
         self._history_repair = HistoryRepair(parts.cluster_state, parts.recorder, self.start_records.is_findable)
         self.waiting = Waiting(parts.executor, parts.clock)
@@ -122,6 +122,7 @@ class Leader:
             self.refusals,
             self._standby_preference,
             self.waiting,
+            disks.timing,
         )
         self.start_checks = self._scheduling.start_checks
         self._awaited = AwaitedResults()

@@ -11,6 +11,7 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
+from hamgr.cluster.storage_times import DiskTimes
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
@@ -62,6 +63,7 @@ class Activity:
     node_fences: frozenset[str] = frozenset()  # nodes that are being fenced
     pod_fences: frozenset[str] = frozenset()  # nodes where a pod is being fenced
     power_fenced: frozenset[str] = frozenset()  # nodes whose first fencing level powers them off
+    disk_times: Mapping[str, DiskTimes] = field(default_factory=dict)  # instance: those of its slowest disk
     fence_back_off: Mapping[str, str] = field(default_factory=dict)  # resource: why it may not cause a fence yet
 
     # Replicated sets, by the id of their primitive

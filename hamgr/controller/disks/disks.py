@@ -18,6 +18,7 @@ from hamgr.cluster.removal import running_on
 from hamgr.cluster.tree import primitives
 from hamgr.controller.disks import findings
 from hamgr.controller.disks.findings import Sharing
+from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
@@ -37,6 +38,7 @@ class Disks:
         self._now = parts.now
         self._cache = cache
         self._workloads = workloads
+        self.timing = DiskTiming(parts, cache, workloads)
 
     def findings(self, cib: Cib) -> Iterator[Finding]:
         """For the status. From any thread."""

@@ -6,8 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from hamgr.cluster.membership import UP, Limits, MembershipState, NodeView, judge_all
+from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
+from hamgr.controller.round.silent_nodes import SilentNodes
 from hamgr.controller.round.witnesses import Witnesses
 from hamgr.fencer.level_table import spec_of
 
@@ -17,7 +19,7 @@ _ASK_AGAIN_S = 1.0
 class NodeMonitor:
     """Who is there, and since when not. Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, fences: Fences, settled: Callable[[], bool]) -> None:
+    def __init__(self, parts: Parts, fences: Fences, settled: Callable[[], bool], timing: DiskTiming) -> None:
         """settled: as in `Leader`."""
         self._cluster_state = parts.cluster_state
         self._observations = parts.observations
@@ -28,6 +30,7 @@ class NodeMonitor:
         self._clock = parts.clock
         self._settled = settled
         self._witnesses = Witnesses(parts)
+        self.silent_nodes = SilentNodes(parts, timing)
         self._began = parts.clock()
         self._down_since: dict[str, float] = {}  # node that is lost or fenced: monotonic seconds
 
@@ -43,12 +46,16 @@ class NodeMonitor:
         observations = {name: self._view(name, set(names) - {name}, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
         self.ask_witnesses()
-        return {
+        changes = {
             node: (before, now)
             for node, (before, now) in judge_all(self._cluster_state.memberships, observations, limits).items()
             if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
             if before is not MembershipState.LOST or not stays_lost(node)
         }
+        lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
+        may_return = {node for node in lost if not (observations[node].deleted or self._is_fencing(node))}
+        awaited = self.silent_nodes.find_awaited(may_return)
+        return {node: change for node, change in changes.items() if node not in awaited}
 
     def ask_witnesses(self) -> None:
         """About the nodes that are not heard. Also before a leader's first round, so that this finds their answers."""

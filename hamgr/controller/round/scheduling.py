@@ -10,6 +10,7 @@ import structlog
 from hamgr.cib import history
 from hamgr.cib.model import ResourceHistory
 from hamgr.cluster.membership import MembershipState
+from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.execution.start_checks import StartChecks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
@@ -52,6 +53,7 @@ class Scheduling:
         refusals: Refusals,
         standby_preference: StandbyPreference,
         waiting: Waiting,
+        timing: DiskTiming,
     ) -> None:
         self._parts = parts
         self._fences = fences
@@ -65,6 +67,7 @@ class Scheduling:
         self._refusals = refusals
         self._standby_preference = standby_preference
         self._waiting = waiting
+        self._timing = timing
         self._running = RunningActions(parts)
         self.start_checks = StartChecks(parts)
         self.recent: deque[tuple[int, Snapshot]] = deque(maxlen=_SNAPSHOTS_KEPT)  # with their transitions' numbers
@@ -117,6 +120,7 @@ class Scheduling:
             node_fences=frozenset(each.target.node for each in fences if each.target.pods is None),
             pod_fences=frozenset(each.target.node for each in fences if each.target.pods is not None),
             power_fenced=frozenset(node for node in nodes if powers_off(self._fences.config, node)),
+            disk_times=self._timing.estimate(),
             fence_back_off=self._start_rules.backed_off,
             refused=self._refusals.pending,
             resting=self._refusals.resting,

@@ -1,0 +1,80 @@
+"""Times attaches and detaches by watching VolumeAttachments, whoever asked for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from hamgr.api.status import Finding
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.pod_specs import claims_used
+from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, estimate_times
+from hamgr.controller.disks.workloads import Workloads
+from hamgr.controller.parts import Parts
+from hamgr.kube.cache import Cache
+from hamgr.kube.csi_sources import csi_source
+from hamgr.kube.objects import PV, PVC, Obj, is_terminating, uid_of
+from hamgr.planner.fence_cost import describe_slow_storage
+
+
+class DiskTiming:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, cache: Cache | None, workloads: Workloads) -> None:
+        self._parts = parts
+        self._cache = cache
+        self._workloads = workloads
+        self._begun: dict[str, tuple[str, float]] = {}  # by UID: the operation, and when it began
+        self._claims = Memo[dict[str, list[tuple[str, str]]]]()
+
+    def note_change(self, change: str, attachment: Obj, old: Obj | None) -> None:
+        """Record each operation whose beginning and end this leader has seen."""
+        uid, now = uid_of(attachment), self._parts.clock()
+        if change == "DELETED":
+            self._finish(attachment, DETACH)
+        elif is_terminating(attachment):
+            if old is not None and not is_terminating(old) and _is_attached(old):
+                self._begun[uid] = DETACH, now
+        elif _is_attached(attachment):
+            self._finish(attachment, ATTACH)
+        elif old is None:
+            self._begun[uid] = ATTACH, now
+
+    def _finish(self, attachment: Obj, operation: str) -> None:
+        begun, at = self._begun.pop(uid_of(attachment), ("", 0.0))
+        if begun == operation and (driver := (attachment.get("spec") or {}).get("attacher")):
+            state, took_ms = self._parts.cluster_state, round((self._parts.clock() - at) * 1000)
+            state.set_storage_samples(add_sample(state.storage_samples, driver, operation, took_ms))
+
+    def estimate(self) -> Mapping[str, DiskTimes]:
+        """Return the times of each instance's slowest disk."""
+        cluster, samples, known = (
+            self._parts.cluster,
+            self._parts.cluster_state.storage_samples,
+            self._workloads.known(),
+        )
+        if self._cache is None or cluster.configuration is None:
+            return {}
+        primitives = cluster.configured.primitives
+        claims = self._claims.of(
+            (primitives, known),
+            lambda: {name: list(claims_used(each, known, cluster.agents)) for name, each in primitives.items()},
+        )
+        found = {}
+        for name, own in claims.items():
+            if times := [each for claim in own if (each := estimate_times(samples, _find_driver(self._cache, *claim)))]:
+                found[name] = max(times, key=lambda each: each.move_ms)
+        return found
+
+    def list_notices(self) -> Iterator[Finding]:
+        if (file := self._parts.cluster.file) is not None:
+            for text in describe_slow_storage(file.fencing, self.estimate().values()):
+                yield Finding("slow-storage", text)
+
+
+def _is_attached(attachment: Obj) -> bool:
+    return bool((attachment.get("status") or {}).get("attached"))
+
+
+def _find_driver(cache: Cache, namespace: str, claim: str) -> str:
+    volume = ((cache.get(PVC, claim, namespace) or {}).get("spec") or {}).get("volumeName") or ""
+    return str(csi_source(cache.get(PV, volume) or {}).get("driver") or "")

@@ -1,0 +1,133 @@
+"""Measured storage times, and the wait for a silent node that follows from them."""
+
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+from fixtures.command_view import read_as_command
+from fixtures.leader_world import World, cluster_file
+
+from hamgr.cib import history
+from hamgr.cib.history import Result
+from hamgr.cib.model import Agent, NodeState
+from hamgr.cli import why
+from hamgr.cluster.storage_times import STORAGE_TIMES, DiskTimes
+from hamgr.kube.objects import PV, PVC
+from hamgr.planner.fence_cost import choose_wait_s
+
+FILE = """\
+cluster: test
+nodes: [n1, n2, n3]
+resources:
+  - group: database
+    members:
+      - {id: disk, agent: volume, params: {claim: data}}
+      - {id: db, agent: pod, params: {image: "db:1", claim: data, mount_path: /data}}
+"""
+
+
+def serve(more="", driver="d"):
+    objects = {PVC: {"spec": {"volumeName": "pv"}}, PV: {"spec": {"csi": {"driver": driver, "volumeHandle": "h"}}}}
+    cache = SimpleNamespace(get=lambda kind, *_: objects.get(kind), list=lambda *_, **__: [], changes=lambda *_: 0)
+    return World.serving(FILE + more, cache=cache)
+
+
+def move_disk(world, detach_s, attach_s):
+    new = {"metadata": {"uid": "u"}, "spec": {"attacher": "d"}}
+    attached = new | {"status": {"attached": True}}
+    leaving = attached | {"metadata": {"uid": "u", "deletionTimestamp": "now"}}
+    changes = [("ADDED", new, attach_s), ("MODIFIED", attached, 60), ("MODIFIED", leaving, detach_s)]
+    old = None
+    for change, attachment, lasts_s in [*changes, ("DELETED", leaving, 0)]:
+        world.leader.disks.timing.note_change(change, attachment, old)
+        world.advance(lasts_s)
+        old = attachment
+
+
+def time_until_fence(world, node):
+    began = world.time
+    world.lose(node)
+    world.advance(0)
+    while not world.fences and world.time - began < 60:
+        world.advance(0.25)
+    return world.time - began
+
+
+@pytest.mark.parametrize(
+    ("moves", "more", "wait_s"),
+    [
+        ([], "", 0),
+        ([(0.3, 0.3)], "", 0),
+        ([(5, 5)], "", 1.5),
+        ([(20, 10)], "", 4.5),
+        ([(240, 60)], "", 10),
+        ([(0.3, 0.3), (0.3, 0.3), (90, 0.3)], "", 0),
+        ([(20, 10)] * 3 + [(0.3, 0.3)] * 2, "", 0),
+        ([(20, 10)], "fencing: {wait: 0s}", 0),
+        ([], "fencing: {wait: 7s}", 7),
+    ],
+)
+def test_the_next_leader_waits_by_the_recorded_times(moves, more, wait_s):
+    world, node = serve(more)
+    for move in moves:
+        move_disk(world, *move)
+    world.lead()
+    world.settle()
+    assert time_until_fence(world, node) == pytest.approx(wait_s)
+
+
+def test_a_known_driver_has_assumed_times_also_when_the_record_is_damaged():
+    world, node = serve(driver="com.tencent.cloud.csi.cbs")
+    world.etcd.values[STORAGE_TIMES] = {"com.tencent.cloud.csi.cbs": {"detach": ["slow"]}}
+    world.lead()
+    assert STORAGE_TIMES in world.cluster_state.unusable
+    assert time_until_fence(world, node) == pytest.approx(1.5)
+
+
+def test_short_interruptions_move_nothing():
+    world, node = serve()
+    move_disk(world, 20, 10)
+    transitions, silent = world.cluster_state.transitions, world.leader.node_monitor.silent_nodes
+    for _ in range(3):
+        world.lose(node)
+        world.advance()
+        world.advance(4)
+        assert [finding.code for finding in silent.list_findings()] == ["node-silent"]
+        world.join(node)
+        world.advance()
+        assert not list(silent.list_findings())
+        world.advance(3)
+    assert (world.fences, world.cluster_state.transitions) == ({}, transitions)
+
+
+def test_a_flickering_node_gets_no_new_wait():
+    world, node = serve("fencing: {wait: 5s}")
+    world.lose(node)
+    world.advance()
+    world.join(node)
+    world.advance(4)
+    assert time_until_fence(world, node) == pytest.approx(1)
+
+
+@pytest.mark.parametrize(
+    ("task", "other_ms", "wait_s"), [("start", 15_000, 4.5), ("promote", 15_000, 0), ("start", 300, 0)]
+)
+def test_a_primary_or_a_fast_disk_on_the_node_cancels_the_wait(task, other_ms, wait_s):
+    state, agent = NodeState("n1"), Agent("ocf", "dummy", "hamgr")
+    for name, last in (("slow", "start"), ("other", task)):
+        state = history.record_result(state, Result(name, agent, last, "n1", call_id=1))
+    disks = {"slow": DiskTimes("a", 20_000, 10_000), "other": DiskTimes("b", other_ms, other_ms)}
+    assert choose_wait_s(cluster_file().fencing, state, disks) == wait_s
+
+
+def test_status_why_and_previews_use_the_same_times(monkeypatch):
+    world, _ = serve()
+    move_disk(world, 20, 10)
+    (notice,) = world.leader.disks.timing.list_notices()
+    assert "20.0 s to detach (measured) and 10.0 s to attach (measured)" in notice.text
+    live = read_as_command(world)
+    assert live.usual_ms()["database"] == 30_000
+    monkeypatch.setattr(why, "target", lambda _ctx: None)
+    monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(why, "read_live", lambda _store: live)
+    assert notice.text in " ".join(CliRunner().invoke(why.why, ["database"], catch_exceptions=False).output.split())
