@@ -89,6 +89,7 @@ class Leader:
         self._observations = parts.observations
         self._peers = parts.peers
         self._executor = parts.executor
+        self._sync_executors = parts.sync_executors
         self._me = parts.settings.node
         self._planner = parts.planner
         self._lost_scores: dict[str, dict[str, str]] = {}  # by node: what its masters had when it was lost
@@ -268,6 +269,7 @@ class Leader:
 
     def advance(self) -> None:
         """One round: decide, write down, act, in this order: the next leader goes on from any point. Raises Deposed."""
+        self._sync_executors()
         ready = self.decide()
         if self._cluster_state.flush():
             for effect in ready.effects:

@@ -10,11 +10,13 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterable
+from contextlib import nullcontext
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import structlog
 
+from hamgr.execd.migrations import guard_migration
 from hamgr.execd.process import Cancelled, Launcher, lock_instance
 from hamgr.executor.ocf import Ocf
 from hamgr.local.protocol import REPLIES, Call, Reply, parse
@@ -43,8 +45,11 @@ class _Job:
 class Lanes:
     """One thread for each instance that has calls."""
 
-    def __init__(self, store: Store, boot_id: str, locks: Path, perform: Callable[[Call, Launcher], Reply]) -> None:
+    def __init__(
+        self, store: Store, node: str, boot_id: str, locks: Path, perform: Callable[[Call, Launcher], Reply]
+    ) -> None:
         self._store = store
+        self._node = node
         self._boot_id = boot_id
         self._locks = locks
         self._perform = perform
@@ -114,7 +119,8 @@ class Lanes:
         def is_cancelled() -> bool:
             return call.interval_ms > 0 and (job.is_withdrawn or self._is_closed)
 
-        with lock_instance(self._locks / f"{call.instance}.lock") as lock:
+        guard = guard_migration(self._store, self._node, call, lambda: job.is_withdrawn or self._is_closed)
+        with lock_instance(self._locks / f"{call.instance}.lock") as lock, nullcontext() if call.interval_ms else guard:
             if job.reported is None and not self._report(job, Reply()):
                 log.info("call_void", key=job.key, reason="it was withdrawn, or its leader was replaced")
                 return False

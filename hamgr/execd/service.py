@@ -45,7 +45,7 @@ def serve(settings: Settings, store: Store, boot_id: str, stop: threading.Event,
                 addresses.hold(instance.call)
         stack.enter_context(serve_helpers(ClusterAccess(store, node, boot_id), runtime / "socket", helpers))
         actions = Actions(section.agents, Catalog(section.ocf_root, section.init_dir), helpers, ledger, addresses)
-        lanes = Lanes(store, boot_id, runtime / "instances", actions.perform)
+        lanes = Lanes(store, node, boot_id, runtime / "instances", actions.perform)
         declare_executor(store, settings, boot_id)
         calls = store.read(f"{CALLS}{node}/")
         lanes.take(difference({}, calls.entries))

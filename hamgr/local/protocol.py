@@ -14,6 +14,7 @@ EXECUTORS = "executors/"  # everything that executors write
 DECLARED = "executors/declared/"  # NODE, on no lease
 PRESENT = "executors/present/"  # NODE, on the executor's lease
 REPLIES = "executors/replies/"  # the call's ID, on the call's lease
+MIGRATIONS = "executors/migrations/"  # INSTANCE, on no lease
 UPDATES = "executors/updates/"  # ID; the leader deletes it when it has recorded the update
 
 TRANSIENT, PERMANENT, PROPERTY, UTILIZATION, BAN = "transient", "permanent", "property", "utilization", "ban"
@@ -62,6 +63,14 @@ class Reply:
     reason: str = ""
     timed_out: bool = False
     output: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Migration:
+    """A `migrate_to` is running in this boot of its source node."""
+
+    source: str
+    boot_id: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ from hamgr.cib.durations import parse_ms
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of
 from hamgr.cib.local_agents import is_local
+from hamgr.cib.model import ResourceHistory
 from hamgr.clusterfile.agents import capabilities_of, registry_name
 from hamgr.controller.execution.local.meta import prepare_operation
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, RunOperation
@@ -116,6 +117,15 @@ class TransitionActions:
         self._cluster_state.update(action.node, lambda state: record(state, pending))
         if action.task in STARTS:
             self.note_started(action)
+        if action.task == "migrate_to" and action.agent is not None and is_local(action.agent):
+            self._doubt_target(action)
+
+    def _doubt_target(self, migration: GraphAction) -> None:
+        """From now on the instance may run on the target. If no `migrate_from` follows, the next plan probes it."""
+        started = started_with(self._cluster.configured, migration, self._agents)
+        state = history.forget_resource(self._cluster_state.state(migration.migrate_target), migration.entry)
+        unprobed = ResourceHistory(migration.entry, started.agent, started=started)
+        self._cluster_state.set_state(replace(state, resources=(*state.resources, unprobed)))
 
     def note_started(self, action: GraphAction) -> None:
         """Put on record with what an instance is started now, or was found or reloaded just now."""

@@ -34,7 +34,7 @@ class Node:
         self.actions = Actions(
             self.allowed, Catalog(home, home), home, Ledger(home, "b"), AddressLifetimes(store, "n1")
         )
-        self.lanes = Lanes(store, "b", home, self.actions.perform)
+        self.lanes = Lanes(store, "n1", "b", home, self.actions.perform)
         self.elect()
 
     def elect(self):
@@ -111,7 +111,7 @@ def test_a_new_leaders_stop_waits_for_the_old_leaders_start(node):
 def test_a_restarted_executor_does_not_repeat_a_finished_action(node):
     node.ask("start")
     node.lanes.close()
-    node.lanes, node.seen = Lanes(node.store, "b", node.home, node.actions.perform), {}
+    node.lanes, node.seen = Lanes(node.store, "n1", "b", node.home, node.actions.perform), {}
     assert node.ask("monitor").rc == 0
     assert node.list_actions() == ["start", "monitor"]
 

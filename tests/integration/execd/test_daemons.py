@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 from contextlib import closing
 
 import pytest
@@ -112,3 +113,20 @@ def test_a_lost_node_blocks_its_resource_until_the_operator_confirms(pair):
     pair.kill("daemon", "n1")
     wait_until(lambda: pair.list_changes() == ["start n1"] and pair.hamgr("fence", "--confirm", "n1", "--yes") == 0, 60)
     wait_until(lambda: pair.list_changes() == ["start n1", "start n2"], 60, pair.list_changes)
+
+
+@pytest.mark.long
+def test_a_migration_that_outlives_its_leader_leaves_one_instance(pair):
+    (pair.home / "on-migrate_to").write_text("until [ -e go ]; do sleep 0.05; done; echo 0 > r-n2.state")
+    pair.apply(pair.define("r", meta={"allow-migrate": True}, operations={"migrate_to": {"timeout": "100s"}}))
+    wait_until(lambda: pair.read("r-n1.state") and pair.hamgr("wait") == 0, 60)
+    assert pair.hamgr("move", "r", "n2") == 0
+    wait_until(lambda: "migrate_to n1" in pair.list_changes(), 60)
+    for node in ("n1", "n2"):
+        pair.kill("daemon", node)
+        pair.start("daemon", node)
+    wait_until(lambda: pair.hamgr("move", "r", "n1") == 0, 60)
+    time.sleep(2)  # in which an early probe of n2 would find nothing
+    (pair.home / "go").touch()
+    wait_until(lambda: pair.list_changes()[-1] in ("stop n2", "start n1") and pair.hamgr("wait") == 0, 60)
+    assert [path.name for path in pair.home.glob("*.state")] == ["r-n1.state"]
