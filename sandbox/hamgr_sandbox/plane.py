@@ -138,7 +138,7 @@ def node_services(layout: Layout, record: Record, name: str) -> list[Service]:
         services.append(Service(HAMGRD, command, str(home / "logs" / "hamgrd.log"), nice=_HAMGRD_NICE))
         if record.options.has_executor:
             command = [sys.executable, "-m", "hamgr.execd.main", "--config", str(home / "hamgrd.yaml")]
-            services.append(Service(EXECUTOR, command, str(home / "logs" / f"{EXECUTOR}.log")))
+            services.append(Service(EXECUTOR, command, str(home / "logs" / f"{EXECUTOR}.log"), nice=_HAMGRD_NICE))
     for service, command in record.options.node_commands.items():
         services.append(Service(service, command, str(home / "logs" / f"{service}.log"), restart_s=None))
     return services

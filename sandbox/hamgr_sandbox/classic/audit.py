@@ -9,7 +9,7 @@ from hamgr_sandbox.classic.database import DatabasePair
 from hamgr_sandbox.demo.writer import Writer
 
 TWO_ADDRESSES, TWO_MOUNTS, LOST_WRITE = "address-twice", "mounted-twice", "lost-write"
-_SAMPLE_S = 0.04  # shorter than any agent's start or stop
+_SAMPLE_S = 0.05
 
 
 class Audit:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from hamgr.store import RequestRefused, StoreError
 from hamgr_sandbox.classic.audit import Audit
 from hamgr_sandbox.classic.database import DatabasePair
 from hamgr_sandbox.classic.faults import FAULTS, repair
@@ -53,13 +54,17 @@ def play(pair: DatabasePair, writer: Writer, schedule: list[Step], counts: Count
                 try:
                     FAULTS[step.fault](pair, active if step.target == "active" else pair.get_other(active))
                     counts["faults"] += 1
-                except (SandboxError, NetworkError, ProcessLookupError):  # its target is down already
+                except (
+                    SandboxError,
+                    NetworkError,
+                    StoreError,
+                    RequestRefused,
+                    ProcessLookupError,
+                ):  # its target is down already
                     counts["faults without a target"] += 1
                 time.sleep(step.pause_s)
             counts["changes of node"] += repair(pair, writer) != active
             audit.check_rows(writer)
-            if schedule[0].fault == "move":
-                pair.hamgr("clear", "database", check=False)
         except SandboxError as error:
             audit.findings["no-recovery"] = str(error)
     counts["samples"] += audit.samples
@@ -70,6 +75,8 @@ def _play_all(directory: Path, seeds: range, counts: Counter[str]) -> Iterator[d
     with DatabasePair(directory) as pair:
         document = pair.prepare_document()
         document["defaults"]["resources"] = {"migration-threshold": "INFINITY", "failure-timeout": "30s"}
+        for member in document["resources"][0]["members"]:  # fewer monitors leave the processor to the recoveries
+            member["operations"]["monitor"]["interval"] = "5s" if member["id"] == "mysql" else "20s"
         pair.apply(document)
         with pair.start_writer() as writer:
             for seed in seeds:

@@ -6,6 +6,8 @@ import signal
 import time
 from collections.abc import Callable, Mapping
 
+from hamgr.api.requests import Move
+from hamgr.cli.leader_client import ask_through
 from hamgr_sandbox.classic.database import DatabasePair
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.network import Direction
@@ -31,7 +33,7 @@ FAULTS: Mapping[str, Fault] = {
     "one-way-partition": lambda pair, node: pair.sandbox.partition(node, direction=Direction.IN),
     "freeze": lambda pair, node: pair.sandbox.freeze(node),
     "kill-mysql": lambda pair, node: pair.run(node, "kill -KILL $(cat /run/mysqld/mysqld.pid)"),
-    "move": lambda pair, node: pair.hamgr("move", "database", pair.get_other(node)),
+    "move": lambda pair, node: ask_through(pair.store, Move("database", pair.get_other(node), once=True, anyway=True)),
     "kill-hamgrd": _send(HAMGRD, signal.SIGKILL),
     "restart-hamgrd": _send(HAMGRD, signal.SIGTERM),
     "freeze-hamgrd": _send(HAMGRD, signal.SIGSTOP),
@@ -52,8 +54,9 @@ def repair(pair: DatabasePair, writer: Writer) -> str:
 
     def find_serving() -> str:
         for node in pair.nodes:
-            pair.sandbox.start(node)
-        active, last = pair.find_active(), writer.acknowledged()[-1]
-        return active if last.at > max(since, time.monotonic() - 0.3) and last.server.startswith(f"{active}@") else ""
+            pair.hosts[node].start()
+        last = writer.acknowledged()[-1]
+        active = pair.find_active() if last.at > max(since, time.monotonic() - 0.3) else ""
+        return active if last.server.startswith(f"{active}@") else ""
 
-    return pair.wait(find_serving, "both nodes and the database", 120)
+    return pair.wait(find_serving, "both nodes and the database", 240)

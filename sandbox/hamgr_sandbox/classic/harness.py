@@ -26,6 +26,7 @@ from hamgr.store.leadership import LEADER
 from hamgr.store.store import Store
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.errors import SandboxError
+from hamgr_sandbox.host import Host
 from hamgr_sandbox.layout import CLUSTER_NAME, Options
 from hamgr_sandbox.node_files import NODE_DIR
 
@@ -63,6 +64,10 @@ class LocalCluster:
         return self.sandbox.node_names
 
     @cached_property
+    def hosts(self) -> dict[str, Host]:
+        return {node: self.sandbox.host(node) for node in self.nodes}
+
+    @cached_property
     def virtual_ip(self) -> str:
         """A free address in the nodes' network."""
         return str(ipaddress.ip_address(self.sandbox.record.plan.host) + _VIRTUAL_IP_OFFSET)
@@ -86,7 +91,7 @@ class LocalCluster:
 
     def run(self, node: str, script: str, *, check: bool = True) -> str:
         """Run a shell script in all of a node's namespaces."""
-        target = str(self.sandbox.host(node).running().pid)
+        target = str(self.hosts[node].running().pid)
         return _run(["nsenter", "--all", "--target", target, "bash", "-ec", script], os.environ, check)
 
     def read_state(self) -> ClusterState:
@@ -113,7 +118,7 @@ class LocalCluster:
     def read_proc(self, node: str, name: str) -> str:
         """Return a file of /proc/PID of the node's init, or "" if the node is off."""
         with suppress(OSError, SandboxError):
-            return Path(f"/proc/{self.sandbox.host(node).running().pid}/{name}").read_text()
+            return Path(f"/proc/{self.hosts[node].running().pid}/{name}").read_text()
         return ""
 
     def list_address_holders(self) -> list[str]:
