@@ -69,6 +69,10 @@ class Holdings:
         return self.disks | ({(self.namespace, self.workload)} if self.workload else frozenset())
 
 
+def footprint_of(agents: Agents, name: str) -> Footprint:
+    return agents[name].footprint if name in agents else DEFAULT_FOOTPRINT
+
+
 def holdings_of(instance: Instance | None) -> Holdings:
     if instance is None:
         return Holdings()

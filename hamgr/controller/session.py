@@ -11,7 +11,9 @@ import structlog
 
 from hamgr.api.events import CONFIGURED
 from hamgr.api.status import Finding
+from hamgr.cib.model import Footprint
 from hamgr.cluster.fence_targets import all_claims
+from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.state import STATE
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
@@ -43,6 +45,7 @@ from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.report import Reporter
+from hamgr.executor.operations import Op
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.level_table import cluster_file_levels
 from hamgr.fencer.records import FenceRecord
@@ -325,7 +328,9 @@ class LeaderSession:
             every_s = _AUDIT_S if self._stirred or self._leader.auditor.has_suspects else _AUDIT_WHEN_CALM_S
             if since >= every_s or (changes != self._audited and since >= _AUDIT_AT_MOST_EVERY_S):
                 self._audited_at, self._audited, self._stirred = now, changes, False
-                self._namespaces |= {op.params.get("namespace", "") for op in self._parts.executor.recurring()}
+                self._namespaces |= {
+                    op.params.get(self._footprint_of(op).namespace, "") for op in self._parts.executor.recurring()
+                }
                 self._leader.audit(cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}))
         except StoreError:
             raise
@@ -405,21 +410,24 @@ class LeaderSession:
             self._leader.waiting.wake()
         agents = self._parts.cluster.agents  # the object names no resource
         watching = {name for name, spec in agents.items() if event.kind.name in spec.capabilities.watches}
-        about = self._parameters_of(event.kind, event.obj).items()
         monitors = (op for op in executor.recurring() if op.agent in watching)
-        for resource in {op.resource for op in monitors if all(op.params.get(k, v) == v for k, v in about)}:
+        for resource in {op.resource for op in monitors if self._may_concern(event.kind, event.obj, op)}:
             executor.poke(resource)
 
-    def _parameters_of(self, kind: Kind, obj: Obj) -> dict[str, str]:
-        """The claim whose disk it attaches, or the Service whose endpoints it has, as far as that is known: resources
-        that name another are not concerned."""
-        found = {}
+    def _may_concern(self, kind: Kind, obj: Obj, monitor: Op) -> bool:
+        """Return False if the object is known to belong to another claim or Service than the monitor's."""
         if kind is VOLUME_ATTACHMENT and self._deps.cache is not None:
             pv = self._deps.cache.get(PV, attached_pv(obj)) or {}
-            found["claim"] = ((pv.get("spec") or {}).get("claimRef") or {}).get("name")
+            owner = ((pv.get("spec") or {}).get("claimRef") or {}).get("name")
+            parameter = self._footprint_of(monitor).claim
         elif kind is ENDPOINT_SLICE:
-            found["service"] = labels_of(obj).get(SERVICE_NAME)
-        return {name: value for name, value in found.items() if value}
+            owner, parameter = labels_of(obj).get(SERVICE_NAME), self._footprint_of(monitor).service
+        else:
+            return True
+        return not owner or bool(monitor.params.get(parameter, owner) == owner)
+
+    def _footprint_of(self, op: Op) -> Footprint:
+        return footprint_of(self._parts.cluster.agents, op.agent)
 
     def _on_store(self, changes: Sequence[Change], revision: int) -> None:
         self._post(StoreChanged(changes, revision))

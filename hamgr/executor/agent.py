@@ -290,6 +290,10 @@ class Agent:
         one: what it has seen in an earlier term says nothing about the time since."""
         return self
 
+    def wants_parked_pod(self, params: Mapping[str, str]) -> bool:
+        """Return whether a resource with these parameters, defaults included, gets a parked pod."""
+        return "park" in self.other_actions() and params.get("park") == "true"
+
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """Actions beyond OCF's that hamgr itself asks for, by name."""
         return {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import Any
@@ -25,7 +25,7 @@ from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
 from hamgr.scheduler.engine import run
 from hamgr.scheduler.output import sentences
-from hamgr.scheduler.output.explain import Candidate, accounts
+from hamgr.scheduler.output.explain import Account, Candidate, accounts, accounts_of
 from hamgr.scheduler.simulator import execute, view
 from hamgr.scheduler.transition import SummaryLine, Transition
 
@@ -121,6 +121,16 @@ def obstacle(snapshot: Snapshot, resource: str, node: str, role: str) -> str:
             if candidate.node == node and (why := _against(candidate)):
                 return why
     return "the scheduler puts it elsewhere"
+
+
+def explain_resources(cib: Cib, names: Collection[str], now: int) -> dict[str, Account]:
+    """Return the reasons for the placement of these primitives, by name."""
+    return accounts_of(run(cib, now, explain=True), names)
+
+
+def explain_resource(snapshot: Snapshot, resource: str) -> Sequence[Account]:
+    """Return the reasons for the planned placement of each part of a resource."""
+    return accounts(run(plan(snapshot).cib, snapshot.now, explain=True), resource)
 
 
 def _against(candidate: Candidate) -> str:

@@ -14,6 +14,7 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource, ResourceHistory
 from hamgr.cluster.claims import Claim
+from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.pod_specs import Source, claims_used, find_bars
 from hamgr.cluster.removal import running_on
 from hamgr.cluster.tree import primitives
@@ -215,6 +216,7 @@ class DiskCare:
         agents = self._cluster.agents
         kept, freed = kept_claims(cib, known, agents), freed_claims(cib, known, agents)
         keeper = able(agents, lambda can: can.keeps_claims)
+        declared = footprint_of(agents, keeper)
         all_known = self._workloads.have_read(lenders(cib).values())
         used = {
             (namespace_of(pod), claim)
@@ -226,7 +228,7 @@ class DiskCare:
         orders = list(finalizer_orders(cache.list(PVC), kept, used, cluster, freed, all_known=all_known))
         for task, (namespace, name) in orders:
             log.info("claim_finalizer", task=task, claim=f"{namespace}/{name}")
-            params = {"namespace": namespace, "claim": name}
+            params = {declared.namespace: namespace, declared.claim: name}
             lane = f"{namespace}/{name}"
             me = self._parts.settings.node
             op = Op(lane, keeper, task, me, timeout_ms=_TIMEOUT_MS, params=params, key=PARK)

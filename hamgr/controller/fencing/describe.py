@@ -7,16 +7,14 @@ from dataclasses import replace
 
 import structlog
 
-from hamgr.cib import history
-from hamgr.cib.model import NodeState
 from hamgr.cluster.fence_targets import PodTarget, claims, patterns, planned_claims
 from hamgr.cluster.membership import UP
 from hamgr.cluster.released import released_together
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
 from hamgr.fencer.records import Pattern, Target
+from hamgr.planner.node_loss import place_after_fence
 from hamgr.planner.parked_starts import may_stay
-from hamgr.scheduler import schedule
 
 log = structlog.get_logger(__name__)
 
@@ -61,22 +59,12 @@ class FenceTargets:
         run = self._transitions.run
         if run is not None and only is None and run.orders_fence_of(node):
             return run.may_stay
-        cib = self._cluster.cib()
-        states = [_without(state, only) if state.name == node else state for state in cib.node_states]
         try:
-            following = schedule(replace(cib, node_states=tuple(states)), self._cluster.time())
+            following = place_after_fence(self._cluster.cib(), node, self._cluster.time(), only)
         except Exception:
             log.exception("scheduler_failed")
             return None
         return may_stay(following, self._cluster.configured, self._cluster.agents)
-
-
-def _without(state: NodeState, only: tuple[str, ...] | None) -> NodeState:
-    """A node's state once it is fenced, as a whole or some of its resources."""
-    if only is None:
-        return history.member_fenced(state)
-    kept = tuple(entry for entry in state.resources if entry.id not in only)
-    return replace(state, resources=kept)
 
 
 def node_target(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import Protocol
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -20,19 +19,11 @@ from hamgr.cluster.state import ClusterState
 from hamgr.cluster.ties import in_line_with, with_master_of
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.transition.current import Transitions
-from hamgr.planner.preview import Foresight, foresee, obstacle, parts, places, roles_of, runs
+from hamgr.planner.preview import Foresight, explain_resource, foresee, obstacle, parts, places, roles_of, runs
 from hamgr.planner.snapshot import Snapshot
-from hamgr.scheduler.engine import run
-from hamgr.scheduler.output.explain import accounts
 
 _KEPT_BY_HAMGR = ("fail-count-", "last-failure-", "parked-", "restart-", "shutdown", "terminate")
 _VERBS = {"standby": "hamgr standby NODE", "maintenance": "hamgr maintenance on NODE"}
-
-
-class Assemble(Protocol):
-    """Configuration and recorded state together, as the scheduler sees them; as `Cluster.cib`."""
-
-    def __call__(self, *, overrides: Overrides | None = None) -> Cib: ...
 
 
 class Orders:
@@ -41,7 +32,7 @@ class Orders:
     def __init__(
         self,
         cluster_state: ClusterState,
-        cib: Assemble,
+        cib: Callable[[], Cib],
         observe: Callable[[], Snapshot],
         now: Callable[[], float],
         touch: Callable[[str], None],
@@ -164,7 +155,7 @@ class Orders:
 
     def _still_disabled(self, resource: str, overrides: Overrides) -> tuple[str, str]:
         """What keeps it stopped, a member say, and what to do about that; empty: nothing."""
-        found = accounts(run(self._cib(overrides=overrides), int(self._now()), explain=True), resource)
+        found = explain_resource(self._observe().with_overrides(overrides), resource)
         limits = (each.data for account in found for each in account.circumstances if each.code == "target-role")
         for name in (base_of(str(limit["whole"])) for limit in limits if limit["role"] == STOPPED):
             is_ordered = _has_target_role(overrides, name)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import wait
-from dataclasses import replace
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
@@ -29,12 +28,10 @@ from hamgr.executor.sets import (
     Peer,
     is_in_step,
     is_kept_out,
-    promotion_score,
 )
-from hamgr.planner.preview import places
+from hamgr.planner.published import infer_activity
 from hamgr.planner.replication.rolling import unmanaged_with_master, unwatched_master
-from hamgr.scheduler import schedule
-from hamgr.scheduler.simulator import execute
+from hamgr.planner.switchover_preview import Outcome, preview_switchover
 
 _CHECK_S = 15
 
@@ -124,25 +121,19 @@ def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, 
         return Refusal(f"{node} is in maintenance, where no role changes: `hamgr maintenance off {node}`", Exit.ERROR)
     if chosen.score <= 0:  # its agent says why
         return None
-    now, cib = int(parts.now()), parts.cluster.cib(overrides=ordered)
-    paper = execute(cib, schedule(cib, now), now).cib
-    there = places(paper, now)
-    if PROMOTED in there.get(before.instance, {}).values() and PROMOTED not in there.get(chosen.instance, {}).values():
+    requested = parts.cluster.take_snapshot(infer_activity(parts.cluster_state.records)).with_overrides(ordered)
+    outcome = preview_switchover(requested, clone, before, chosen)
+    if outcome is Outcome.PREVENTED:
         why = (
             "it is on the master's node, and the role is moved by node"
             if chosen.node == before.node
             else "a ban or a score of INFINITY keeps the role from it, or something of the set is not managed"
         )
         return Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
-    if alone := unmanaged_with_master(parts.cluster.cib(), now, before):
+    if alone := unmanaged_with_master(parts.cluster.cib(), requested.now, before):
         told = f"{alone} is not managed and would stay on {before.node}, without the master or what goes with it"
         return Refusal(f"{told}. Nothing was changed: have it managed first (`hamgr why {alone}`)", Exit.UNAVAILABLE)
-    for peer, score in ((before, chosen.score), (chosen, before.score)):
-        state = history.set_attributes(history.node_state(paper, peer.node), promotion_score(peer.instance, score))
-        paper = history.with_node_state(paper, state)
-    left = ordered.switched(cib, clone, chosen.node).promoted(clone, base_of(chosen.instance))
-    then = schedule(replace(parts.cluster.cib(overrides=left), node_states=paper.node_states), now)
-    if any(line.action == "demote" and line.resource == chosen.instance for line in then.summary):
+    if outcome is Outcome.REVERTED:
         told = f"the role would leave {chosen.node} again at once, for a constraint or a cordon (`hamgr why {clone}`)"
         return Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.CONFIG)
     return None

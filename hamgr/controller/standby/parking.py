@@ -15,7 +15,6 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from math import inf
@@ -26,8 +25,8 @@ import structlog
 from hamgr.api.status import Finding, some_of
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Agent, Cib, Location, Primitive
-from hamgr.cib.scores import INFINITY
+from hamgr.cib.model import Agent, Cib, Primitive
+from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.pod_specs import Source, source_of
 from hamgr.cluster.tree import values_of
@@ -76,8 +75,7 @@ from hamgr.kube.volumes import (
     is_for_one_node,
     volume_of,
 )
-from hamgr.planner.placement import parked_marks
-from hamgr.scheduler import schedule
+from hamgr.planner.node_loss import find_successors
 from hamgr.scheduler.transition import GraphAction
 
 _AGAIN_S = 10.0
@@ -98,41 +96,9 @@ _Answer: TypeAlias = Future[dict[str, GraphAction] | None]
 log = structlog.get_logger(__name__)
 
 
-def successors(cib: Cib, node: str, now: datetime, full: Collection[str] = ()) -> dict[str, GraphAction]:
-    """The starts that the scheduler would order elsewhere if `node` were gone, fenced and all, by resource.
-
-    full: nodes on which no standby can wait. What would start there has the next best node instead, if a standby would
-    draw it to that one (`preference`).
-    """
-    states = tuple(
-        history.member_fenced(state) if state.name == node else history.forget_recurring(state)
-        for state in cib.node_states
-    )
-    cib = replace(cib, node_states=states)
-    best = _starts(cib, node, now)
-    crowded = [resource for resource, start in best.items() if start.node in full]
-    if not crowded:
-        return best
-    bans = (Location(f"full-{name}-{each}", name, node=each, score=-INFINITY) for name in crowded for each in full)
-    second = _starts(replace(cib, constraints=(*cib.constraints, *bans)), node, now)
-    drawn = {resource: second[resource].node for resource in crowded if resource in second}
-    for resource, there in drawn.items():
-        cib = history.with_node_state(cib, parked_marks.mark(history.node_state(cib, there), resource))
-    staying = (
-        parked_marks.find_lasting_marks(parked_marks.add_mark_locations(cib), drawn, int(now.timestamp()))
-        if drawn
-        else ()
-    )
-    return best | {resource: second[resource] for resource in staying}
-
-
-def _starts(cib: Cib, gone: str, now: datetime) -> dict[str, GraphAction]:
-    return {a.resource: a for a in reversed(schedule(cib, now).actions) if a.task == "start" and a.node != gone}
-
-
 def _unless_it_fails(cib: Cib, node: str, now: datetime, full: Collection[str]) -> dict[str, GraphAction] | None:
     try:
-        return successors(cib, node, now, full)
+        return find_successors(cib, node, now, full)
     except Exception:  # what is parked stays so, until the next look
         log.exception("scheduler_failed")
         return None
@@ -389,9 +355,9 @@ class Parking:
 
     def _send_away(self, pod: Mapping[str, Any]) -> None:
         """By the pod itself: what it is of may not be configured any more, or otherwise."""
-        where = {"namespace": namespace_of(pod)}
-        agent = agent_of(able(self._cluster.agents, lambda can: can.ends_any_pod))
-        self._order("unpark", node_of(pod), instance_of(pod), agent, where)
+        name = able(self._cluster.agents, lambda can: can.ends_any_pod)
+        where = {footprint_of(self._cluster.agents, name).namespace: namespace_of(pod)}
+        self._order("unpark", node_of(pod), instance_of(pod), agent_of(name), where)
 
     def advance(self) -> None:
         """Once things are quiet, and again every ten seconds: see that each parked pod is where it should be."""
@@ -467,8 +433,7 @@ class Parking:
             agent = self._agents.get(primitive.agent.type)
         except UnknownAgent:
             return False
-        values = agent.metadata.with_defaults(values_of(primitive))
-        return "park" in agent.other_actions() and values.get("park") == "true"
+        return agent.wants_parked_pod(agent.metadata.with_defaults(values_of(primitive)))
 
     def _look_after(self, primitive: Primitive, cache: Cache) -> bool:
         """False: not yet; the scheduler is being asked."""
@@ -537,7 +502,7 @@ class Parking:
         return self._without(node, ruled=ruled, full=full) if best is not None and best.node in full else answer
 
     def _without(self, node: str, *, ruled: bool, full: frozenset[str] = frozenset()) -> _Answer:
-        """`successors`: one answer does for all that runs on a node until all were looked after, and from then on for
+        """Ask `find_successors` once for all resources of a node. The answer is kept for this pass, and then for
         as long as nothing changes."""
         if (node, ruled, full) not in self._successors:
             cib = self._cluster.cib(ruled=ruled)

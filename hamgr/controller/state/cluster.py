@@ -18,16 +18,13 @@ from hamgr.cib.model import Cib
 from hamgr.cluster.homes import Homes, homes_of, started_in
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import NO_FENCE
-from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import Configured, attributes_of
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import home_of
 from hamgr.planner.placement.assembly import Assembler
-from hamgr.planner.published import infer_activity
 from hamgr.planner.snapshot import Activity, Snapshot
-from hamgr.planner.stages import plan_placement
 from hamgr.scheduler.state.settings import ClusterOptions
 from hamgr.scheduler.unpack.status import read_options
 
@@ -80,16 +77,13 @@ class Cluster:
 
     # --- for the scheduler -------------------------------------------------------------------------------------------
 
-    def cib(self, *, ruled: bool = True, overrides: Overrides | None = None) -> Cib:
+    def cib(self, *, ruled: bool = True) -> Cib:
         """The scheduler's input: the same object until something changes.
 
         ruled: with the recorded bans. `NO_FENCE` rules always apply, or healthy nodes would count as unclean.
-        overrides: in place of those in force, with the rules settled for them.
         """
         assert self.configuration is not None
         configuration, records = self.configuration, self._state.records
-        if overrides is not None:
-            return plan_placement(self.take_snapshot(infer_activity(records)).with_overrides(overrides)).cib
         rules = records.rules if ruled else tuple(rule for rule in records.rules if rule.code == NO_FENCE)
         return self._cibs[ruled].of(
             (configuration, records), lambda: self._assembler.assemble(configuration, records, rules)

@@ -6,15 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from hamgr.cib.model import Constraint
+from hamgr.planner.node_loss import Stranded
 from hamgr.scheduler.output.explain import Account
-
-
-@dataclass(frozen=True, slots=True)
-class Stranded:
-    """Something that runs on one node alone and could run nowhere if that node were gone, though its file lets it."""
-
-    node: str
-    account: Account  # what the scheduler would say without that node
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,100 +7,23 @@ the number of resources.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 from concurrent.futures import Future
-from dataclasses import replace
-from itertools import takewhile
-from operator import attrgetter
 from typing import Any
 
 import structlog
 
-from hamgr.cib import history
 from hamgr.cib.model import Cib
-from hamgr.cib.scores import INFINITY
-from hamgr.cluster.present import present
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
-from hamgr.controller.status.insight import Stranded
-from hamgr.planner.placement.spread import spread_replicas
-from hamgr.scheduler.engine import run
-from hamgr.scheduler.output.explain import Account, accounts_of
-from hamgr.scheduler.state.constants import PROMOTED
-from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.planner.node_loss import Stranded, find_stranded
+from hamgr.planner.preview import explain_resources
+from hamgr.scheduler.output.explain import Account
 
 _AGAIN_S = 10.0
 _BY_THE_CLOCK_S = 60.0  # with nothing changed, the scheduler answers otherwise only by a rule with a date
 
 log = structlog.get_logger(__name__)
-
-
-def why_down(cib: Cib, leaves: Container[str], now: int) -> dict[str, Account]:
-    """What the scheduler says about primitives that are down, by name. now: seconds since the epoch."""
-    return accounts_of(run(cib, now, explain=True), leaves)
-
-
-def stranded_without(cib: Cib, configuration: Cib, node: str, now: int) -> dict[str, Stranded]:
-    """What runs on a node alone and would run nowhere if that node were gone, though the configuration lets it.
-
-    configuration: as the cluster file has it. What that binds to one node is meant to be down with it.
-    """
-    here = _alone_on(present(cib, now), node)
-    if not here:
-        return {}
-    without = _without(cib, node)
-    work = run(without, now)
-    lost = {name for name in here if not _goes_on(work, name)}
-    if not lost:
-        return {}
-    able = run(_without(_at_its_best(configuration), node), now)
-    lost = {name for name in lost if _goes_on(able, name)}
-    found = accounts_of(run(without, now, explain=True), lost) if lost else {}
-    return {name: Stranded(node, account) for name, account in found.items()}
-
-
-def _without(cib: Cib, node: str) -> Cib:
-    states = tuple(history.member_fenced(state) if state.name == node else state for state in cib.node_states)
-    return spread_replicas(replace(cib, node_states=states))
-
-
-def _at_its_best(configuration: Cib) -> Cib:
-    """All nodes there, nothing failed, nothing asked for by operators."""
-    cib = replace(configuration, node_states=())
-    for node in configuration.nodes:
-        cib = history.with_node_state(cib, history.member_up(history.node_state(cib, node.name)))
-    return cib
-
-
-def _alone_on(work: WorkingSet, node: str) -> list[str]:
-    """What is missed when a node is gone: the primitives that run there alone, of a clone what is promoted there.
-
-    Not what is left alone, or comes after that in a group: it is told of anyway, and may be managed again by now."""
-    found = []
-    for top in work.resources:
-        groups = top.children if top.is_clone() else [top]
-        for leaf in (each for group in groups for each in takewhile(attrgetter("managed"), group.leaves())):
-            there = [running.name for running in leaf.running_on] == [node]
-            apart = leaf.settings.fence_device or leaf.orphan or leaf.in_bundle()
-            counts = leaf.role == PROMOTED if top.is_clone() else not apart
-            if there and counts:
-                found.append(leaf.id)
-    return found
-
-
-def _goes_on(work: WorkingSet, name: str) -> bool:
-    """Whether a primitive will run somewhere, or, where it is a clone's, another one will be promoted. An instance with
-    data of its own gets its promotion score where it is started, unless the role is banned from there."""
-    leaf = work.by_id.get(name)
-    if leaf is None:
-        return False
-    top = leaf.top()
-    if top.is_clone() and any(other.next_role == PROMOTED for other in top.leaves()):
-        return True
-    if leaf.assigned_to is None or not top.is_clone():
-        return leaf.assigned_to is not None
-    instance = next(child for child in top.children if leaf in child.leaves())
-    return top.settings.unique and instance.priority > -INFINITY
 
 
 class Outlook:
@@ -135,7 +58,7 @@ class Outlook:
         if ask and leaves and is_old and self._why.is_free:
             self._explained_at = self._clock()
             cib, now = self._cluster.cib(), int(self._now())
-            self._why.ask(wanted, self._submit(lambda: why_down(cib, leaves, now)))
+            self._why.ask(wanted, self._submit(lambda: explain_resources(cib, leaves, now)))
         if (answer := self._why.take()) is not None:
             self._explained, self._accounts = answer[0], answer[1] or {}
         is_over = wanted != self._explained  # what was to be started then, and is down still, is so for another reason
@@ -174,7 +97,7 @@ class Outlook:
         if self._to_judge:
             node = self._to_judge.pop(0)
             configuration, now = self._cluster.configuration, int(self._now())
-            self._what_if.ask(node, self._submit(lambda: stranded_without(cib, configuration, node, now)))
+            self._what_if.ask(node, self._submit(lambda: find_stranded(cib, configuration, node, now)))
 
     def situation(self) -> object:
         """What differs when the scheduler might answer otherwise: results of a transition are seen at its end."""

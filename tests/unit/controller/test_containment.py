@@ -8,12 +8,12 @@ from fixtures.leader_world import FILE, POWER_FENCING, ModelEtcd, ModelLeadershi
 
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.requests.handlers import RequestHandlers
-from hamgr.controller.status.outlook import stranded_without
 from hamgr.executor.ocf import ExecStatus
 from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Target, new_record
 from hamgr.fencer.topology import LevelConfig
+from hamgr.planner.node_loss import find_stranded
 from hamgr.store.eventlog import EventLog, read_events
 
 DISKLESS = "  - {id: other, agent: dummy}\n"
@@ -54,7 +54,7 @@ def test_resource_is_blocked_and_database_still_fails_over(added, tasks, status,
     assert world.where("db") == [node]
     findings = published_by(reporter_of(world, SimpleNamespace(token=None, node="n1"))).findings
     assert [cause in finding.text for finding in findings if finding.code == "resource-blocked"] == [True]
-    assert stranded_without(world.cluster.cib(ruled=False), world.cluster.configuration, node, int(world.time)) == {}
+    assert find_stranded(world.cluster.cib(ruled=False), world.cluster.configuration, node, int(world.time)) == {}
 
     world.lose(node)
     assert len(run_broken(world, tasks, 5, status)) == 1

@@ -343,7 +343,8 @@ def test_a_scheduler_that_fails_is_a_finding_too(monkeypatch: pytest.MonkeyPatch
         raise RuntimeError("a defect")
 
     world = overridden(banned)
-    monkeypatch.setattr("hamgr.controller.status.outlook.run", fails)
+    monkeypatch.setattr("hamgr.planner.node_loss.run", fails)
+    monkeypatch.setattr("hamgr.planner.preview.run", fails)
     (finding,) = [f for f in Desk(world).look_ahead().findings if f.resource == "db"]
     assert (finding.code, finding.severity) == ("resource-down", CRITICAL)
 

@@ -11,7 +11,7 @@ from fixtures.leader_world import NODES, World, cluster_file
 from hamgr.cib import history
 from hamgr.cib.model import Location
 from hamgr.cluster.node_rules import NodeRule
-from hamgr.controller.standby.parking import successors
+from hamgr.planner.node_loss import find_successors
 from hamgr.planner.placement.node_bans import (
     apply_node_rules,
     is_ours,
@@ -20,6 +20,7 @@ from hamgr.planner.placement.node_bans import (
     relax_bans,
     tolerations_of,
 )
+from hamgr.planner.stages import plan
 from hamgr.scheduler import schedule
 
 FILE = """\
@@ -127,7 +128,7 @@ def test_so_it_is_foreseen_of_an_order() -> None:
     world = World.at_rest(FILE)
     (node,) = world.where("db")
     world.cluster_state.set_rules(tuple(replace(RULE, node=other) for other in NODES if other != node))
-    cib = world.cluster.cib(overrides=world.cluster_state.overrides.ban("database", node, "", None))
+    cib = plan(world.leader.observe().with_overrides(world.cluster_state.overrides.ban("database", node, "", None))).cib
     assert [a.resource for a in schedule(cib, 1000).actions if (a.kind, a.task) == ("rsc", "start")] == ["disk", "db"]
 
 
@@ -164,7 +165,7 @@ def test_nothing_is_parked_on_a_cordoned_node_while_another_can() -> None:
     first, second = [name for name in NODES if name != node]
     bare = world.cluster.cib(ruled=False)
     for name, other in ((first, second), (second, first)):
-        found = successors(apply_node_rules(bare, (replace(RULE, node=name),)), node, 1000).get("db")  # type: ignore[arg-type]
+        found = find_successors(apply_node_rules(bare, (replace(RULE, node=name),)), node, 1000).get("db")  # type: ignore[arg-type]
         assert found is not None
         assert found.node == other
 

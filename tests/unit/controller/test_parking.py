@@ -827,7 +827,7 @@ def test_without_such_a_rule_the_scheduler_is_not_asked_again_about_the_same(mon
     parking = parking_of(world, pods)
     assert orders(world, pods, parking) == [("park", "n2")]
     world.executor.in_flight.clear()
-    monkeypatch.setattr("hamgr.controller.standby.parking.successors", lambda *_: pytest.fail("it was asked"))
+    monkeypatch.setattr("hamgr.controller.standby.parking.find_successors", lambda *_: pytest.fail("it was asked"))
     world.advance(600)  # with the look that cluster-recheck-interval brings
     assert orders(world, pods, parking) == [("park", "n2")]
 
@@ -879,7 +879,7 @@ def test_a_scheduler_that_has_failed_sends_no_standby_away_and_is_asked_again(mo
     world, pods = at_rest("n3"), Pods(n1=False, n2=True)
     parking = parking_of(world, pods)
     with monkeypatch.context() as patch:
-        patch.setattr("hamgr.controller.standby.parking.successors", lambda *_: 1 / 0)
+        patch.setattr("hamgr.controller.standby.parking.find_successors", lambda *_: 1 / 0)
         assert orders(world, pods, parking) == []
     pods.nodes.pop("n2")
     world.time += 10
