@@ -20,7 +20,10 @@ _KUBELETS_OWN = "kubernetes.io~csi"  # in the path of a volume that a container 
 def risks(pod: Obj, flush_log: int, binlog_unsynced: int, datadir: str) -> Iterator[str]:
     """Each way in which a failover loses acknowledged writes, and what to do about it."""
     if not _is_kept(pod, PurePosixPath(datadir)):
-        yield f"its data directory {datadir} is on no claim, so it goes with the pod: dump it, and mount one there"
+        yield (
+            f"its data directory {datadir} is not on a claim, so it is deleted with the pod: dump the data, and mount "
+            "a claim there"
+        )
     if flush_log in (0, 2):
         yield f"innodb_flush_log_at_trx_commit is {flush_log}, which syncs once a second: set it to 1"
     elif flush_log == 1 and binlog_unsynced:  # 3 syncs the commit as well, and not only its preparation

@@ -99,8 +99,8 @@ _READY_BY = Parameter(
 )
 _CHECK_DURABILITY = Parameter(
     "check_durability",
-    "Warn when a failover would lose acknowledged writes: by innodb_flush_log_at_trx_commit 0 or 2, by a binary log "
-    "without sync_binlog, by MyISAM tables, or by a data directory that is on no claim.",
+    "Warn when a failover would lose acknowledged writes. Causes: innodb_flush_log_at_trx_commit 0 or 2, a binary log "
+    "without sync_binlog, MyISAM tables, or a data directory that is not on a claim.",
     type="boolean",
     default="true",
     reloadable=True,

@@ -180,7 +180,7 @@ class LeaderSession:
     def say_why_it_ends(self, why: str) -> None:
         """Leave behind why this session ends, for whoever asks while nobody leads. Raises Deposed."""
         node = self._leadership.node
-        self._parts.recorder.emit("handing_over", f"{node} leads no more: {why}", level="warning", node=node)
+        self._parts.recorder.emit("handing_over", f"{node} is no longer the leader: {why}", level="warning", node=node)
         self._parts.cluster_state.flush()
 
     def close(self) -> None:
@@ -212,11 +212,11 @@ class LeaderSession:
     def _tell_unusable_keys(self) -> None:
         store = self._deps.store
         malformed = (key for read in self._past.snapshots.values() for key in read.malformed)
-        unusable = dict.fromkeys(malformed, "no JSON that can be used")
+        unusable = dict.fromkeys(malformed, "not valid JSON")
         for key, why in (unusable | self._parts.cluster_state.unusable | self._past.records.unusable).items():
             text = (
-                f"the key {store.full_key(key)} in etcd cannot be used and counts as absent: {why}; once nobody needs "
-                f"to look at it: `etcdctl del {store.full_key(key)}`"
+                f"the key {store.full_key(key)} in etcd cannot be used and counts as absent: {why}; inspect it, then "
+                f"delete it: `etcdctl del {store.full_key(key)}`"
             )
             self._parts.recorder.emit("key_unusable", text[:1000], level="error", key=key[:200])
             self._reporter.unusable.append(text[:1000])
@@ -362,7 +362,10 @@ class LeaderSession:
         recorder = self._parts.recorder
         for why in stamped.refused:
             recorder.emit("not_stamped", f"requests of a past leader may still take effect: {why}", level="error")
-        text = f"late requests are void: {stamped.objects} objects stamped in {stamped.took_s:.2f} s"
+        text = (
+            f"late API requests of past leaders are blocked: {stamped.objects} objects stamped in "
+            f"{stamped.took_s:.2f} s"
+        )
         recorder.emit("took_over", text, objects=stamped.objects)
 
     def _store_changed(self, changes: Sequence[Change]) -> None:

@@ -61,7 +61,7 @@ class KubeletWatch:
             return ""
         self._misses += 1
         silent = self._clock() - self._answered_at >= SILENCE_S and self._misses >= _MISSES
-        return "it does not answer the hamgrd beside it" if silent and (self._has_answered or self._is_gone()) else ""
+        return "it does not answer the hamgrd on its node" if silent and (self._has_answered or self._is_gone()) else ""
 
     def close(self) -> None:
         """Hang up; the next question dials again."""

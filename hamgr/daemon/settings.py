@@ -209,7 +209,7 @@ def _pattern(text: str) -> str:
     try:
         re.compile(text)
     except re.error as error:
-        raise wrong(f"'{text}' is no regular expression: {error}") from None
+        raise wrong(f"'{text}' is not a regular expression: {error}") from None
     return text
 
 

@@ -320,9 +320,9 @@ class Agent:
         if action in ("stop", "demote") and (lost := self.why_lost(ctx.params)):
             return ActionResult(
                 Ocf.ERR_ARGS,
-                f"nothing says what to {action}: {lost}, and nothing is on record of the start of {ctx.resource} on "
-                f"{ctx.node}; put the resource back into the cluster file as it was, or {action} it by hand and "
-                f"`hamgr cleanup {ctx.resource}`",
+                f"cannot {action}: {lost}, and there is no record of the start of {ctx.resource} on {ctx.node}; put "
+                f"the resource back into the cluster file as it was, or {action} it by hand and `hamgr cleanup "
+                f"{ctx.resource}`",
             )
         try:
             return method(replace(ctx, params=self.metadata.with_defaults(ctx.params)))
@@ -348,7 +348,7 @@ def _malformed(parameter: Parameter, value: str) -> str:
     if parameter.type == "boolean" and value.strip().lower() not in TRUE | FALSE:
         return "which is neither true nor false"
     if parameter.type == "duration" and parse_ms(value, -1) < 0:
-        return "which is no duration such as 10s, 5min or 500ms"
+        return "which is not a duration such as 10s, 5min or 500ms"
     if parameter.type == "select" and value not in parameter.choices:
-        return f"which is none of {', '.join(parameter.choices)}"
+        return f"which is not one of {', '.join(parameter.choices)}"
     return ""

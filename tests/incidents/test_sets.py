@@ -224,7 +224,7 @@ def _role_wanted_on_a_lagging_replica(stage: SetCluster) -> None:
         stage.wait(lambda: "behind" in stage.state(name), LAG_S, "the replica to lag")
         began = len(stage.events())
         for order in (("switchover", "mariadb-set"), ("move", "mariadb-set", node, "--promoted")):
-            with pytest.raises(NotInTime, match="is not in step"):
+            with pytest.raises(NotInTime, match="is not in sync"):
                 stage.order(*order)
         stage.order("move", "mariadb-set", node, "--promoted", "--anyway")
         with pytest.raises(NotInTime, match="stays promoted"):

@@ -291,4 +291,4 @@ def _data(spec: Mapping[str, Any], container: Mapping[str, Any]) -> tuple[str, s
         raise TemplateError(f"{who} has its data in {directory}: write that without variables")
     if claim := claims.get(volume_at(container, directory)):
         return str(directory), str(claim["claimName"])
-    raise TemplateError(f"{who} has its data in {directory}, which is on no claim")
+    raise TemplateError(f"{who} has its data in {directory}, which is not on a claim")

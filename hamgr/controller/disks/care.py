@@ -167,7 +167,7 @@ class DiskCare:
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
             self._seen_shared = shared
-            self._transitions.reschedule("who else would write to a disk has changed")
+            self._transitions.reschedule("the other pods that use a disk have changed")
         for finding in self._disks.notices(cib):
             if finding.text not in self._told:
                 self._told.add(finding.text)
@@ -206,9 +206,7 @@ class DiskCare:
         bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
         if bars != self._cluster_state.bars:
             self._cluster_state.set_bars(bars)
-            self._transitions.reschedule(
-                "what nodes can have has changed (labels, node affinity of templates or volumes)"
-            )
+            self._transitions.reschedule("node eligibility has changed (labels, node affinity of templates or volumes)")
 
     def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
         """Whether anything was ordered: it may fail, and has to be ordered again then."""

@@ -14,15 +14,15 @@ def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fe
     if _is_proved(name, fences):
         return f"node {name} is fenced and its disks are being released; then {waiting} can start elsewhere"
     if not _has_failed(name, fences):
-        return f"node {name} has to be fenced: {waiting} can start elsewhere once it is proved gone"
+        return f"node {name} has to be fenced: {waiting} can start elsewhere once the fence succeeds"
     if node.online:
         return (
             f"node {name} has to be fenced, and that has failed so far: {waiting} will not start elsewhere until it "
             f"is. hamgr keeps trying; `hamgr fence history {name}` says what fails"
         )
     return (
-        f"node {name} is lost and not proved gone: {waiting} will not start elsewhere until it is. hamgr goes on "
-        f"trying. To end it by hand: make sure that {name} is off, then `hamgr fence --confirm {name}`"
+        f"node {name} is lost and not fenced: {waiting} will not start elsewhere until it is. hamgr keeps trying. To "
+        f"fence it manually, make sure that {name} is off, then `hamgr fence --confirm {name}`"
     )
 
 

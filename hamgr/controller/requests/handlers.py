@@ -442,7 +442,7 @@ class RequestHandlers:
         if order.on and not order.anyway:
             self._orders.refuse_to_part_from_unmanaged(wanted, "`--anyway` forces the other resources to stop")
             sets.refuse_if_writes_would_wait(self._parts, node)
-            self._orders.refuse_beside_foreign_pods(f"what runs on {node}", wanted, "`--anyway` forces the stop")
+            self._orders.refuse_beside_foreign_pods(f"the resources on {node}", wanted, "`--anyway` forces the stop")
         self._override(order, by, wanted)
         return api.Done()
 

@@ -58,13 +58,13 @@ class Orders:
         until = self._until(order.lifetime_s)
         wanted = self._cluster_state.overrides.prefer(order.resource, order.node, order.role, until)
         if not order.anyway:
-            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` moves it all the same")
+            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` forces the move")
             if why := obstacle(self._observe().with_overrides(wanted), order.resource, order.node, order.role):
-                text = f"{order.resource} would not get to {order.node}: {why}. Nothing was changed; `hamgr why "
-                text += f"{order.resource} {order.node}` has more, `--anyway` moves it as soon as it can"
+                text = f"{order.resource} cannot move to {order.node}: {why}. Nothing was changed; `hamgr why "
+                text += f"{order.resource} {order.node}` shows details, `--anyway` moves it as soon as it can"
                 raise Refusal(text, Exit.ERROR)
-            self._refuse_before_fences(order.resource, "`--anyway` moves it all the same")
-            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` moves it all the same")
+            self._refuse_before_fences(order.resource, "`--anyway` forces the move")
+            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` forces the move")
         name = f"cli-prefer-{order.resource}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -74,18 +74,16 @@ class Orders:
         until = self._until(order.lifetime_s)
         wanted = self._cluster_state.overrides.ban(order.resource, order.node, order.role, until)
         if not order.anyway:
-            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` bans it all the same")
+            self.refuse_to_part_from_unmanaged(wanted, "`--anyway` forces the ban")
         if not order.anyway and not order.role:
             now = int(self._now())
             is_up = runs(self._cib(), order.resource, now)
             if is_up and not self._would_run(order.resource, wanted):
-                text = f"{order.resource} would run nowhere: no other node can have it now. Nothing was changed; "
-                raise Refusal(
-                    f"{text}`hamgr why {order.resource}` says why, `--anyway` bans it all the same", Exit.ERROR
-                )
+                text = f"{order.resource} would run nowhere: no other node can run it now. Nothing was changed; "
+                raise Refusal(f"{text}`hamgr why {order.resource}` says why, `--anyway` forces the ban", Exit.ERROR)
             if order.node in is_up and is_up[order.node] != UNPROMOTED:
-                self._refuse_before_fences(order.resource, "`--anyway` bans it all the same")
-            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` bans it all the same")
+                self._refuse_before_fences(order.resource, "`--anyway` forces the ban")
+            self.refuse_beside_foreign_pods(order.resource, wanted, "`--anyway` forces the ban")
         name = f"cli-ban-{order.resource}-on-{order.node}"
         self.take(order.kind, by, wanted, once=order.once, name=name)
         return api.Constrained(name, _text(until))
@@ -139,7 +137,7 @@ class Orders:
                 others += [other] if is_demoted or (was and not will) else []
             if others:
                 text = f"{name} is not managed and would stay on {node}, without {', '.join(others)}"
-                first = f"have it managed first (`hamgr why {name}`)"
+                first = f"make it managed first (`hamgr why {name}`)"
                 raise Refusal(f"{text}. Nothing was changed: {first}; {advice}", Exit.UNAVAILABLE)
 
     def set_target_role(self, order: api.TargetRole, by: str) -> api.Overridden:
@@ -150,7 +148,7 @@ class Orders:
         if name and not _has_target_role(before, resource):
             raise Refusal(f"{name} is disabled, and would stay so. Nothing was changed: {advice}", Exit.ERROR)
         self.take(order.kind, by, wanted, name=f"resource/{resource}/target-role")
-        but = f"`hamgr disable {resource}` is taken back, but {name} is still disabled: {advice}"
+        but = f"`hamgr disable {resource}` is undone, but {name} is still disabled: {advice}"
         return api.Overridden(but if name else "")
 
     def _still_disabled(self, resource: str, overrides: Overrides) -> tuple[str, str]:
@@ -159,7 +157,7 @@ class Orders:
         limits = (each.data for account in found for each in account.circumstances if each.code == "target-role")
         for name in (base_of(str(limit["whole"])) for limit in limits if limit["role"] == STOPPED):
             is_ordered = _has_target_role(overrides, name)
-            return name, f"`hamgr enable {name}`" if is_ordered else "take its target-role out of the cluster file"
+            return name, f"`hamgr enable {name}`" if is_ordered else "remove its target-role from the cluster file"
         return "", ""
 
     def manage(self, order: api.Manage, by: str) -> api.Overridden:
@@ -170,7 +168,7 @@ class Orders:
             return api.Overridden()
         cib = self._cib()
         still = {each for each, _ in unmanaged(cib, int(self._now()))} & set(parts(cib, name))
-        but = f"`hamgr unmanage {name}` is not in force, but hamgr still leaves {', '.join(sorted(still))} alone"
+        but = f"`hamgr unmanage {name}` is not in effect, but hamgr still does not manage {', '.join(sorted(still))}"
         return api.Overridden(f"{but}: `hamgr status` says why" if still else "")
 
     def _would_run(self, resource: str, overrides: Overrides) -> bool:
@@ -182,9 +180,9 @@ class Orders:
     def set_attribute(self, order: api.SetAttribute, by: str) -> api.Done:
         """Set a node's attribute. Raises Refusal for those that have verbs, and for hamgr's own."""
         if order.name in _VERBS:
-            raise Refusal(f"{order.name} has a verb of its own: `{_VERBS[order.name]}`", Exit.USAGE)
+            raise Refusal(f"{order.name} has its own command: `{_VERBS[order.name]}`", Exit.USAGE)
         if order.name.startswith(_KEPT_BY_HAMGR):
-            text = f"hamgr keeps {order.name} itself; `hamgr cleanup` and `hamgr failcount` are about failures"
+            text = f"hamgr maintains {order.name} itself; use `hamgr cleanup` or `hamgr failcount` for failures"
             raise Refusal(text, Exit.USAGE)
         if order.lasting:
             overrides = self._cluster_state.overrides.node_attribute(order.node, order.name, order.value)
@@ -222,7 +220,7 @@ class Orders:
         if lifetime_s is None:
             return None
         if not lifetime_s > 0:
-            raise Refusal(f"the lifetime {lifetime_s!r} is no number of seconds above 0", Exit.USAGE)
+            raise Refusal(f"the lifetime {lifetime_s!r} is not a positive number of seconds", Exit.USAGE)
         return self._now() + lifetime_s
 
 
@@ -231,7 +229,7 @@ def doing(transitions: Transitions, fenced: Sequence[str]) -> str:
     told = [f"transition {run.number}: {run.why}" for run in transitions.all]
     told += [f"{' and '.join(fenced)} being fenced"] if fenced else []
     told += transitions.waiting_restarts
-    return ", ".join(told) or ("" if transitions.idle else "the scheduler is about to be asked")
+    return ", ".join(told) or ("" if transitions.idle else "a scheduler run is pending")
 
 
 def _has_target_role(overrides: Overrides, resource: str) -> bool:

@@ -39,7 +39,7 @@ _CHECK_S = 15
 def switchover(parts: Parts, order: api.Switchover, by: str) -> api.Switched:
     """Have another instance promoted within the order's time; then nothing is left of it. Raises Refusal."""
     if not order.timeout_s > 0:
-        raise Refusal(f"the timeout {order.timeout_s!r} is no number of seconds above 0", Exit.USAGE)
+        raise Refusal(f"the timeout {order.timeout_s!r} is not a positive number of seconds", Exit.USAGE)
     _, primitive = _with_roles(parts, order.resource)
     before, candidates = _find_candidates(parts, order)
     chosen, until = _chosen(candidates, order), parts.now() + order.timeout_s
@@ -125,16 +125,17 @@ def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, 
     outcome = preview_switchover(requested, clone, before, chosen)
     if outcome is Outcome.PREVENTED:
         why = (
-            "it is on the master's node, and the role is moved by node"
+            "it is on the master's node, and a switchover needs another node"
             if chosen.node == before.node
-            else "a ban or a score of INFINITY keeps the role from it, or something of the set is not managed"
+            else "a ban or a score of INFINITY prevents its promotion, or part of the set is not managed"
         )
         return Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
     if alone := unmanaged_with_master(parts.cluster.cib(), requested.now, before):
-        told = f"{alone} is not managed and would stay on {before.node}, without the master or what goes with it"
-        return Refusal(f"{told}. Nothing was changed: have it managed first (`hamgr why {alone}`)", Exit.UNAVAILABLE)
+        told = f"{alone} is not managed and would stay on {before.node}, without the master or its colocated resources"
+        return Refusal(f"{told}. Nothing was changed: make it managed first (`hamgr why {alone}`)", Exit.UNAVAILABLE)
     if outcome is Outcome.REVERTED:
-        told = f"the role would leave {chosen.node} again at once, for a constraint or a cordon (`hamgr why {clone}`)"
+        told = f"the role would leave {chosen.node} again at once, because of a constraint or a cordon"
+        told += f" (`hamgr why {clone}`)"
         return Refusal(f"{told}; `hamgr move {clone} {chosen.node} --promoted` outweighs a preference", Exit.CONFIG)
     return None
 
@@ -166,7 +167,7 @@ def _chosen(peers: Sequence[Peer], order: api.Switchover) -> Peer:
     best = max(there, key=lambda peer: (is_in_step(peer.instance, peer.attributes), peer.score))
     if order.accept_loss:
         return best
-    _require_in_step(peers, best, "`--accept-loss` tries it all the same")  # first: while a master serves, one can wait
+    _require_in_step(peers, best, "`--accept-loss` forces the attempt")  # first: while a master serves, one can wait
     if best.score <= 0:
         why = _against(best)
         raise Refusal(
@@ -181,15 +182,15 @@ def require_successor(parts: Parts, resource: str, node: str) -> None:
     peers = parts.peers.of(_with_roles(parts, resource)[1])
     there = [peer for peer in peers if peer.node == node]
     if there and not any(peer.role == PROMOTED or is_in_step(peer.instance, peer.attributes) for peer in there):
-        _require_in_step(peers, there[0], "`--anyway` moves the role as soon as it is")
+        _require_in_step(peers, there[0], "`--anyway` moves the role once it has caught up")
 
 
 def _require_in_step(peers: Sequence[Peer], chosen: Peer, otherwise: str) -> None:
     """Raises Refusal. Without a master nobody is in step, and no client is there to be kept away."""
     serves = any(peer.role == PROMOTED and not peer.lost for peer in peers)
     if serves and not is_in_step(chosen.instance, chosen.attributes):
-        text = f"{chosen.instance} on {chosen.node} is not in step: {_against(chosen)}. Nothing was changed"
-        raise Refusal(f"{text}: try again when `hamgr status` says nothing against it; {otherwise}", Exit.ERROR)
+        text = f"{chosen.instance} on {chosen.node} is not in sync: {_against(chosen)}. Nothing was changed"
+        raise Refusal(f"{text}: try again when `hamgr status` shows no warning for it; {otherwise}", Exit.ERROR)
 
 
 def _against(peer: Peer) -> str:
@@ -204,7 +205,7 @@ def reseed(parts: Parts, order: api.Reseed, by: str) -> api.Done:
         known = ", ".join(peer.instance for peer in peers) or "none of that name"
         raise Refusal(f"there is no instance {order.instance!r}: instances are {known}", Exit.NO_OBJECT)
     if chosen.role == PROMOTED:
-        raise Refusal(f"{order.instance} is the promoted one: all others are copies of it", Exit.USAGE)
+        raise Refusal(f"{order.instance} is the promoted instance: the others are seeded from it", Exit.USAGE)
     seed_anew(parts, chosen.instance, chosen.node, by)
     return api.Done()
 
@@ -214,7 +215,7 @@ def being_seeded(parts: Parts) -> dict[str, str]:
     that: a start ends long before its copy."""
     ordered = (order.resource for order in parts.cluster_state.overrides.orders if order.name == "reseed")
     peers = (peer for name in ordered for peer in parts.peers.of(base_of(name)) if peer.instance == name)
-    copies, stopped = "it gets a copy of the data, and does not follow yet", "it gets its copy once it can be started"
+    copies, stopped = "it is being seeded, and does not replicate yet", "it will be seeded once it can start"
     return {peer.instance: copies if peer.node else stopped for peer in peers}
 
 
@@ -247,11 +248,11 @@ def restart(parts: Parts, resource: str, by: str) -> api.Done:
         raise Refusal(f"{resource} does not run, so it cannot be restarted: `hamgr why {resource}`", Exit.ERROR)
     if (master := _untended(running)) is not None:
         advice = f"fix that first. Only if the servers need new certificates: `hamgr disable {resource}`, `enable`"
-        raise _refusal(master, "have a replica follow it again", advice)
+        raise _refusal(master, "reconnect a replica to it", advice)
     has_master = any(peer.role == PROMOTED for peer in running)
     if out := next((peer for peer in running if has_master and is_kept_out(peer.instance, peer.attributes)), None):
         text = f"{out.instance} is kept out, and the master's restart would wait for it. Nothing was changed"
-        raise Refusal(f"{text}: `hamgr status` says why, and what brings it back", Exit.UNAVAILABLE)
+        raise Refusal(f"{text}: `hamgr status` shows the cause and the repair", Exit.UNAVAILABLE)
     for peer in running:
         parts.cluster_state.set_state(history.outdated(parts.cluster_state.state(peer.node), peer.instance))
     parts.transitions.reschedule(f"{by} asked for a restart")
@@ -275,8 +276,8 @@ def _refuse_while_untended(peers: Sequence[Peer], node: str) -> None:
     """While the agent cannot look after the master, nobody might be promoted in its place, and it might go on waiting
     for a replica."""
     if (master := _untended(peers)) is not None and any(peer.node == node for peer in peers):
-        risk = "hand its role over" if master.node == node else f"let it go on without the replica on {node}"
-        raise _refusal(master, risk, "fix that first; `--anyway` stops it all the same")
+        risk = "hand its role over" if master.node == node else f"let it continue without the replica on {node}"
+        raise _refusal(master, risk, "fix that first; `--anyway` forces the stop")
 
 
 def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collection[str]) -> None:
@@ -287,7 +288,7 @@ def _refuse_while_heirs_start(peers: Sequence[Peer], node: str, starting: Collec
     able = (peer for peer in others if peer.instance not in starting and is_in_step(peer.instance, peer.attributes))
     if master is not None and not master.lost and coming and not any(able):
         text = f"writes would wait until {master.instance} is started elsewhere: {coming[0]} is being started, and"
-        advice = "try again when it follows; `--anyway` stops the master all the same"
+        advice = "try again when it replicates; `--anyway` forces the master to stop"
         raise Refusal(f"{text} cannot take over yet. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
 
@@ -298,7 +299,7 @@ def _refuse_while_unwatched(parts: Parts, peers: Sequence[Peer], node: str) -> N
         return
     if (base_of(master.instance), node) not in unmanaged(parts.cluster.cib(), int(parts.now())):
         text = f"writes to {master.instance} would wait for the replica on {node}: {master.node} is in maintenance"
-        advice = f"`hamgr maintenance off {master.node}` first; `--anyway` stops it all the same"
+        advice = f"`hamgr maintenance off {master.node}` first; `--anyway` forces the stop"
         raise Refusal(f"{text}. Nothing was changed: {advice}", Exit.UNAVAILABLE)
 
 

@@ -58,7 +58,7 @@ class Notes:
             yield Note("FailedOver", message, "Normal", lost, over.parts, event.node)
         if event.code == "node" and event.level == "warning":
             left = ", ".join(event.data.get("resources", ()))
-            what = f"{left} can start elsewhere once it is proved gone" if left else "no managed resources ran there"
+            what = f"{left} can start elsewhere once the fence succeeds" if left else "no managed resources ran there"
             yield Note("NodeLost", f"{event.text}: {what}", nodes=(event.node,))
         if event.code == "operation" and event.level != "info":
             reason = _REASONS.get(str(event.data.get("task")), "ActionFailed")

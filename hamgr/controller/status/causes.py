@@ -72,7 +72,7 @@ _HELD = {
 def why_down(leaf: ResourceStatus, account: Account | None, doc: StatusDoc) -> str:
     """The weightiest cause, as a clause. account: None while the scheduler has not answered."""
     if account is None:
-        return f"the scheduler is being asked why; `hamgr simulate --live --why {leaf.id}` asks it, too"
+        return f"the cause is still being computed; `hamgr simulate --live --why {leaf.id}` shows it now"
     if held := _why_held(account):
         return held
     if clone := awaited_master(account):
@@ -162,7 +162,7 @@ def nowhere(
             f" ({error.task}: {error.reason})" if error is not None and error.reason and not candidate.unfit else ""
         )
         why = " and ".join(dict.fromkeys(barriers)) or (
-            "it is not allowed there" if candidate.score < 0 else "nothing against it"
+            "it is not allowed there" if candidate.score < 0 else "no constraint excludes it"
         )
         said.setdefault(f"{why}{because}", []).append(candidate.node)
         advice.update(dict.fromkeys(_advice(resource, candidate, found)))

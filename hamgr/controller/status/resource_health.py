@@ -151,7 +151,7 @@ def _serves_disabled(down: list[ResourceStatus], doc: StatusDoc, insight: Insigh
         for top, part in parts
         if base_of(part.id) in needed or (top.id in needed and top.promotable and not runs_at_all(top))
     )
-    return next((f"it goes with {name}, which is disabled" for name in off), "")
+    return next((f"it depends on {name}, which is disabled" for name in off), "")
 
 
 def _unpromoted(top: ResourceStatus, doc: StatusDoc, insight: Insight) -> Finding | Lasting:

@@ -66,7 +66,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "clone-max": lambda r: "the clone has all its instances elsewhere (clone-max)",
     "clone-node-max": lambda r: "another instance is there already (clone-node-max)",
     "failed-stop": lambda r: "its stop failed there",
-    "fatal-error": lambda r: "an error that would be the same everywhere: not configured as its agent needs it",
+    "fatal-error": lambda r: "a fatal error on any node: its agent reports an invalid configuration",
     "for-the-role": lambda r: "a colocation wants the promoted role there, and no other instance is there",
     "hard-error": lambda r: "a hard error: its agent cannot run it there",
     "health": lambda r: f"the node's health ({r.data['constraint']})",
@@ -82,7 +82,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "stickiness": lambda r: "stickiness: it runs there",
     "ticket": lambda r: "its ticket is not granted",
     "to-be-stopped": lambda r: "it will be stopped",
-    "utilization": lambda r: "the node has not the capacity for it (utilization)",
+    "utilization": lambda r: "the node lacks the capacity for it (utilization)",
     "with-dependent": lambda r: f"{r.data['dependent']} {_preference(r)}{_by(r)}",
     "with-primary": lambda r: f"{_company(r)}{_by(r)}",
 }

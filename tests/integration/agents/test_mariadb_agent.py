@@ -211,7 +211,7 @@ def test_a_monitor_says_how_a_failover_would_lose_writes(
     server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 2")
     result = agent.perform("monitor", ctx)
     on_no_claim, unsynced = str(result.attributes["unsafe-db"]).split("; ")
-    assert f"{tmp_path}/data/ is on no claim" in on_no_claim
+    assert f"{tmp_path}/data/ is not on a claim" in on_no_claim
     assert (result.rc, unsynced.startswith("innodb_flush_log_at_trx_commit is 2")) == (Ocf.OK, True)
     server.sql("SET GLOBAL innodb_flush_log_at_trx_commit = 1")
     assert agent.perform("monitor", ctx).attributes["unsafe-db"] == on_no_claim

@@ -128,8 +128,8 @@ def test_a_leader_that_hands_over_leaves_behind_why(run: Any, store: Store) -> N
     wait_until(lambda: not running.leads)
     told = [event["text"] for _, event in read_events(store) if event["code"] == "handing_over"]
     assert told == [
-        "n1 leads no more: it has not reached the Kubernetes API server for too long; a node that can reach it takes "
-        "over"
+        "n1 is no longer the leader: it has not reached the Kubernetes API server for too long; a node that can reach "
+        "it takes over"
     ]
 
 

@@ -179,7 +179,7 @@ def test_a_move_that_cannot_work_is_refused_unless_it_may_wait(site):
     site.whole()
     site.ask("standby", {"node": "n2", "on": True})
     wait_until(site.idle)
-    with pytest.raises(RequestRefused, match=r"db would not get to n2: it is in standby\. Nothing was changed"):
+    with pytest.raises(RequestRefused, match=r"db cannot move to n2: it is in standby\. Nothing was changed"):
         site.ask("move", {"resource": "db", "node": "n2"})
     assert site.store.get("state/overrides").value["locations"] == []
     site.ask("move", {"resource": "db", "node": "n2", "anyway": True})

@@ -42,4 +42,4 @@ def test_a_commit_has_to_be_synced(flush_log: int, binlog_unsynced: int, named: 
 )
 def test_the_data_have_to_outlive_the_pod(paths: dict[str, str], is_kept: bool) -> None:
     found = list(risks(pod(**paths), 1, 0, "/var/lib/mysql/"))
-    assert ["/var/lib/mysql/ is on no claim" in each for each in found] == ([] if is_kept else [True])
+    assert ["/var/lib/mysql/ is not on a claim" in each for each in found] == ([] if is_kept else [True])

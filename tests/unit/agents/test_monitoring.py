@@ -173,11 +173,11 @@ def test_a_pod_that_kubernetes_took_out_of_its_services_is_well_while_its_kubele
 
 
 def test_a_pod_that_a_dead_kubelet_cannot_bring_back_is_given_up_at_once(world: World) -> None:
-    world.host = HostView(kubelet="it does not answer the hamgrd beside it")
+    world.host = HostView(kubelet="it does not answer the hamgrd on its node")
     assert world.judge(pod()).rc is Ocf.OK  # clients reach it
     result = world.judge(pod(ready="False"))
     assert result.rc is Ocf.ERR_GENERIC
-    assert "its kubelet cannot recover it: it does not answer the hamgrd beside it" in result.reason
+    assert "its kubelet cannot recover it: it does not answer the hamgrd on its node" in result.reason
 
 
 def test_no_time_is_given_to_a_restart_that_cannot_come(world: World) -> None:

@@ -427,7 +427,7 @@ def test_a_transition_that_its_leader_left_behind_ends_with_it():
 def test_a_leader_that_hands_over_after_the_end_is_no_part_of_it():
     log = a_crash()
     before = incidents(log.events, [fence(11.02)])
-    log.add(20, "handing_over", "n3 leads no more: it runs the database", "warning", "n3")
+    log.add(20, "handing_over", "n3 is no longer the leader: it runs the database", "warning", "n3")
     log.add(20.3, "leader", "n2 leads", node="n2")
     assert incidents(log.events, [fence(11.02)]) == before
 

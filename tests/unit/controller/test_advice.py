@@ -19,10 +19,10 @@ def told(node=LOST, fences=(FAILED,)):
 
 
 HOPELESS = (
-    "node n2 is lost and not proved gone: disk, db will not start elsewhere until it is. hamgr goes on trying. "
-    "To end it by hand: make sure that n2 is off, then `hamgr fence --confirm n2`"
+    "node n2 is lost and not fenced: disk, db will not start elsewhere until it is. hamgr keeps trying. To fence it "
+    "manually, make sure that n2 is off, then `hamgr fence --confirm n2`"
 )
-UNDER_WAY = "node n2 has to be fenced: disk, db can start elsewhere once it is proved gone"
+UNDER_WAY = "node n2 has to be fenced: disk, db can start elsewhere once the fence succeeds"
 
 
 def test_it_names_what_waits_and_the_command():

@@ -30,7 +30,7 @@ FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
 HAVE_FAILED = (2310,)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
-EXCUSES = ("`hamgr why a` says why", "the scheduler is being asked", "nothing against it")
+EXCUSES = ("`hamgr why a` says why", "the cause is still being computed", "no constraint excludes it")
 
 
 class ComparedDay(ComparesPlans, SetDay):

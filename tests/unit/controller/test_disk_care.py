@@ -273,7 +273,7 @@ def test_nor_is_a_node_emptied_on_which_one_would() -> None:
     handlers = RequestHandlers(world.parts, world.leader, None, None)
     spec = {"nodeName": "n1", "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     objects.pods.append({"metadata": {"name": "backup", "namespace": "default"}, "spec": spec})
-    with pytest.raises(Refusal, match=r"what runs on n1 would be down .* pod default/backup"):
+    with pytest.raises(Refusal, match=r"the resources on n1 would be down .* pod default/backup"):
         handlers.carry_out(Request("1", "standby", {"node": "n1", "on": True}, "me", 0.0))
     assert not world.cluster_state.overrides.nodes
     for body in ({"node": "n3", "on": True}, {"node": "n1", "on": True, "anyway": True}, {"node": "n1", "on": False}):

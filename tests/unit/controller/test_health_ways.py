@@ -247,7 +247,7 @@ WAYS = {
     "starts fail everywhere": Way(
         lambda: starts_fail(1), ("n3: it has failed there as often as migration-threshold allows", "`hamgr cleanup db`")
     ),
-    "fatal error": Way(lambda: starts_fail(6), ("an error that would be the same everywhere", "`hamgr cleanup db`")),
+    "fatal error": Way(lambda: starts_fail(6), ("a fatal error on any node", "`hamgr cleanup db`")),
     "hard errors": Way(lambda: starts_fail(5), ("its agent cannot run it there", "`hamgr cleanup db`")),
     "ticket": Way(lambda: applied(TICKET), ("ticket site is not granted",)),
     "no node online": Way(all_gone, ("n1, n2, n3: it is offline", "bring n3 back")),
@@ -264,7 +264,7 @@ WAYS = {
         ("the cluster is in maintenance mode", "`hamgr maintenance off`"),
     ),
     "the file allows no node": Way(lambda: applied(NOWHERE), ("n1: constraint ", "n3: constraint ")),
-    "no room": Way(lambda: applied(FULL), ("the node has not the capacity for it",)),
+    "no room": Way(lambda: applied(FULL), ("the node lacks the capacity for it",)),
     "on-fail=stop": Way(lambda: monitor_fails("stop"), ("on-fail=stop", "`hamgr cleanup db`")),
     "blocked by a failed stop": Way(
         lambda: stop_fails("block"), ("is blocked", "`hamgr cleanup db`"), "resource-blocked"
@@ -273,13 +273,13 @@ WAYS = {
         lambda: monitor_fails("block"), ("is blocked", "`hamgr cleanup db`"), "resource-blocked"
     ),
     "its node is lost, the fence goes on": Way(
-        lost, ("db can start elsewhere once it is proved gone",), "node-unclean"
+        lost, ("db can start elsewhere once the fence succeeds",), "node-unclean"
     ),
     "its node is lost, the fence waits": Way(
         lambda: lost(before=hold), ("fencing of n2 has to wait: ", "does not wait"), "fencing-held"
     ),
     "its node is lost, the fence fails": Way(
-        fence_failed, ("lost and not proved gone: db", "`hamgr fence --confirm n2`"), "node-unclean"
+        fence_failed, ("lost and not fenced: db", "`hamgr fence --confirm n2`"), "node-unclean"
     ),
     "it waits for a Secret": Way(lacks_a_secret, ("should run: db waits: Secret default/db does not exist",)),
     "it is being started": Way(starting, ("db is down: it is being started",), "resource-recovering", WARNING),
@@ -393,7 +393,7 @@ def test_an_answer_about_what_was_under_way_is_not_told_once_that_is_over() -> N
     override(world, lambda before: before.ban("database", "n1").ban("database", "n2").ban("database", "n3"))
     world.settle()
     (finding,) = [finding for finding in desk.look().findings if finding.code == "resource-down"]
-    assert "the scheduler is being asked why" in finding.text
+    assert "the cause is still being computed" in finding.text
 
 
 def test_why_it_is_down_is_asked_again_after_a_while() -> None:
@@ -411,7 +411,7 @@ def test_the_status_does_not_wait_for_the_scheduler() -> None:
     desk.busy = []
     (finding,) = [f for f in desk.look().findings if f.resource == "db"]
     assert (finding.code, finding.severity) == ("resource-down", CRITICAL)
-    assert "the scheduler is being asked why" in finding.text
+    assert "the cause is still being computed" in finding.text
     ((question, answer),) = desk.busy
     assert desk.look().findings == desk.look().findings
     assert len(desk.busy) == 1  # it is asked once
@@ -493,7 +493,7 @@ def test_the_service_of_a_disabled_resource_is_stopped_as_asked_and_not_critical
         f"  - {{id: web, agent: service, params: {{service: web, resource: db}}}}\nconstraints:\n  - {constraint}\n"
     )
     _, found = Desk(overridden(lambda o: o.resource_meta("db", "target-role", "Stopped"), text)).look().findings
-    assert (found.severity, found.text) == (WARNING, "web is stopped: it goes with db, which is disabled")
+    assert (found.severity, found.text) == (WARNING, "web is stopped: it depends on db, which is disabled")
     assert [finding.severity for finding in Desk(overridden(banned, text)).look().findings] == [CRITICAL] * 2
 
 

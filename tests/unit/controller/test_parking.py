@@ -46,7 +46,7 @@ constraints:
 
 MONITORED = "mount_path: /data}, operations: {monitor: {interval: 10s, on-fail: stop}}"
 THEN_N2 = FILE + "  - location: {resource: db, node: n2, score: 20}\n"
-DEAD = HostView(kubelet="it does not answer the hamgrd beside it")
+DEAD = HostView(kubelet="it does not answer the hamgrd on its node")
 LABELS = {"hamgr.io/cluster": "test", "hamgr.io/resource": "db"}
 
 

@@ -225,7 +225,7 @@ def test_a_loss_is_accepted_for_the_replica_that_the_refusal_has_named() -> None
     day.order("ban", resource="a", node=day.where("db:1")[0], role="Promoted")
     day.behind["db:2"] = "1"
     day.rest()
-    with pytest.raises(Refusal, match=r"db:2 .*`--accept-loss` tries it"):
+    with pytest.raises(Refusal, match=r"db:2 .*`--accept-loss` forces"):
         day.order("switchover", resource="a")
     day.order("switchover", resource="a", accept_loss=True)
     assert [order.value for order in day.cluster_state.overrides.orders if order.name == "successor"] == ["db:2"]

@@ -172,7 +172,7 @@ def test_enable_says_what_else_is_disabled() -> None:
     day = day_with("pair")
     for name in ("a", "db"):
         day.order("target-role", resource=name, role="Stopped")
-    but = "`hamgr disable a` is taken back, but db is still disabled: `hamgr enable db`"
+    but = "`hamgr disable a` is undone, but db is still disabled: `hamgr enable db`"
     assert day.order("target-role", resource="a", role=None) == {"but": but}
     assert day.order("target-role", resource="db", role=None) == {"but": ""}
 
@@ -180,14 +180,14 @@ def test_enable_says_what_else_is_disabled() -> None:
 def test_and_manage_what_is_still_left_alone() -> None:
     day = day_with("group")
     day.order("managed", resource="a", on=False)
-    assert "but hamgr still leaves db alone" in str(day.order("managed", resource="db", on=True))
+    assert "but hamgr still does not manage db" in str(day.order("managed", resource="db", on=True))
     assert day.order("managed", resource="a", on=True) == {"but": ""}
 
 
 def test_enable_says_where_the_cluster_file_has_the_last_word() -> None:
     day = day_with("pair")
     day.change("clone-max: 2", "clone-max: 2, target-role: Stopped")
-    with pytest.raises(Refusal, match="take its target-role out of the cluster file"):
+    with pytest.raises(Refusal, match="remove its target-role from the cluster file"):
         day.order("target-role", resource="a", role=None)
 
 

@@ -1014,7 +1014,7 @@ def test_a_new_leader_waits_for_the_first_answers_two_seconds_at_most(
     witnessed: World, monkeypatch: pytest.MonkeyPatch, answers: tuple[Ocf, ...], fenced_after_s: float
 ) -> None:
     asked, began = lose_the_leader_with(witnessed, master_of(witnessed).node, monkeypatch), witnessed.time
-    assert len(asked) == 2, "before its first round, which waits until late requests are void"
+    assert len(asked) == 2, "before its first round, which waits until late API requests of past leaders are blocked"
     witnessed.advance(0.25)
     for (op, future), rc in zip(asked, answers, strict=False):
         future.set_result(OpResult(op, rc, ExecStatus.DONE))
@@ -1224,7 +1224,7 @@ def test_an_order_is_judged_by_a_promotion_that_has_just_ended(slow: bool) -> No
     handlers = RequestHandlers(world.parts, world.leader, None, None)
     request = Request("1", "reseed", {"instance": replica.instance}, "me", 0.0)
     handlers.prepare(request)
-    with pytest.raises(Refusal, match="is the promoted one"):
+    with pytest.raises(Refusal, match="is the promoted instance"):
         handlers.carry_out(request)
 
 

@@ -95,7 +95,7 @@ REFUSED = ["stop writes", "demote db", "start writes"]
 def test_the_role_is_not_ordered_to_a_replica_that_lags(kind: str, more: dict[str, str]) -> None:
     world, _, replica = serving()
     says(world, replica, 1, "60 s behind")
-    with pytest.raises(Refusal, match=r"is not in step: 60 s behind\. Nothing was changed: try again"):
+    with pytest.raises(Refusal, match=r"is not in sync: 60 s behind\. Nothing was changed: try again"):
         order(world, kind, node=replica.node, **more)
     assert not world.cluster_state.overrides.entries()
 
@@ -103,7 +103,7 @@ def test_the_role_is_not_ordered_to_a_replica_that_lags(kind: str, more: dict[st
 def test_nobody_is_advised_to_lose_data_while_the_master_serves() -> None:
     world, _, replica = serving()
     says(world, replica, -1_000_000, "10 s behind")  # as after a promotion that it has refused
-    with pytest.raises(Refusal, match=r"is not in step: 10 s behind\. Nothing was changed: try again"):
+    with pytest.raises(Refusal, match=r"is not in sync: 10 s behind\. Nothing was changed: try again"):
         order(world, "switchover")
 
 
@@ -272,7 +272,7 @@ def empty(world: World, kind: str, node: str, **more: Any) -> None:
 def test_no_instance_is_stopped_by_order_while_nobody_can_look_after_the_master(kind: str) -> None:
     world, master, replica = serving()
     untended(world, master)
-    for node, risk in ((master.node, "hand its role over"), (replica.node, "let it go on without the replica")):
+    for node, risk in ((master.node, "hand its role over"), (replica.node, "let it continue without the replica")):
         with pytest.raises(Refusal, match=f"cannot manage {master.instance} on {master.node}, nor {risk}"):
             empty(world, kind, node)
     empty(world, kind, *{"n1", "n2", "n3"} - {master.node, replica.node})
@@ -291,7 +291,7 @@ def test_no_replica_is_restarted_that_nobody_could_have_follow_again() -> None:
     """Writes waited for it from then on, and the master's restart as well."""
     world, master, replica = serving()
     untended(world, master)
-    with pytest.raises(Refusal, match=r"nor have a replica follow it again.*`hamgr disable set`"):
+    with pytest.raises(Refusal, match=r"nor reconnect a replica to it.*`hamgr disable set`"):
         order(world, "restart")
     world.cluster_state.update(replica.node, lambda before: history.outdated(before, replica.instance))
     world.transitions.reschedule("a changed definition")

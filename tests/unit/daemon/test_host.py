@@ -63,7 +63,7 @@ def test_a_kubelet_is_given_time_for_a_restart(kubelet: str) -> None:
     now[0] += SILENCE_S - 1
     assert [watch.trouble() for _ in range(3)] == [""] * 3
     now[0] += 1
-    assert watch.trouble() == "it does not answer the hamgrd beside it"
+    assert watch.trouble() == "it does not answer the hamgrd on its node"
     Healthz.code = 200
     wait_until(lambda: watch.trouble() == "")
     watch.close()
@@ -101,7 +101,7 @@ def test_one_that_was_dead_before_hamgrd_began_is_told_of_once_it_shows_no_other
     now[0] += SILENCE_S
     assert [watch.trouble() for _ in range(3)] == [""] * 3
     gone[0] = True
-    assert watch.trouble() == "it does not answer the hamgrd beside it"
+    assert watch.trouble() == "it does not answer the hamgrd on its node"
 
 
 @pytest.mark.parametrize(

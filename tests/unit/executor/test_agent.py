@@ -43,9 +43,9 @@ GOOD = {"size": "3", "left": "x"}
     [
         ({"left": "x"}, "parameter 'size' is required"),
         (GOOD | {"size": "big"}, "parameter 'size' is 'big', which is not a whole number"),
-        (GOOD | {"grace": "soon"}, "which is no duration such as 10s"),
+        (GOOD | {"grace": "soon"}, "which is not a duration such as 10s"),
         (GOOD | {"on": "maybe"}, "which is neither true nor false"),
-        (GOOD | {"color": "blue"}, "which is none of red, green"),
+        (GOOD | {"color": "blue"}, "which is not one of red, green"),
         (GOOD | {"colour": "red"}, "parameter 'colour' is unknown to agent example"),
         (GOOD | {"right": "y"}, "exactly one of left, right must be given, not left and right"),
         ({"size": "1"}, "exactly one of left, right must be given, not none"),

@@ -121,7 +121,7 @@ def test_the_data_are_where_the_server_has_them(template: dict[str, Any], direct
     ("template", "why"),
     [
         (with_disks("/backup", "/data"), "mounts several claims"),
-        (with_disks("/data", args=["--datadir=/data2"]), "/data2, which is on no claim"),
+        (with_disks("/data", args=["--datadir=/data2"]), "/data2, which is not on a claim"),
         (with_disks("/data", args=["--datadir=/data/$(NAME)"]), "without variables"),
     ],
 )
@@ -133,7 +133,7 @@ def test_nobody_guesses_where_the_data_are(template: dict[str, Any], why: str) -
 def test_data_on_a_volume_that_is_mounted_inside_of_a_claim_are_not_on_that_claim() -> None:
     template = with_disks("/data", "/data/db", args=["--datadir=/data/db"])
     template["spec"]["volumes"][1] = {"name": "db", "emptyDir": {}}
-    with pytest.raises(TemplateError, match="/data/db, which is on no claim"):
+    with pytest.raises(TemplateError, match="/data/db, which is not on a claim"):
         with_instance(template, Instance(1), SERVER)
 
 
