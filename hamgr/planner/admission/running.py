@@ -28,10 +28,11 @@ class Busy:
     """What is under way.
 
     instances: being started or probed, as they are on record. Of those the scheduler knows what will be, so that only
-    they themselves, and what waits for them, have to be left alone. resources: primitives, by their configured ids,
-    that need something that is being stopped, promoted, demoted, moved or fenced, or are needed by it. disks: that such
-    instances use. nodes: being fenced though the scheduler would not have them fenced. serving: primitives that only an
-    optional order ties to those resources, and with which all is well: they are not stopped or demoted meanwhile.
+    they themselves, and what waits for them, have to be left alone; so too the rest of a removed group. resources:
+    primitives, by their configured ids, that need something that is being stopped, promoted, demoted, moved or fenced,
+    or are needed by it. disks: that such instances use. nodes: being fenced though the scheduler would not have them
+    fenced. serving: primitives that only an optional order ties to those resources, and with which all is well: they
+    are not stopped or demoted meanwhile.
     """
 
     instances: frozenset[str] = frozenset()
@@ -84,7 +85,10 @@ def find_busy(
     former = {base_of(each.group) for each in orphans if each is not None and each.group}
     concerned |= bound_to(configured.cib, former) if former else set()
     disks = frozenset(disk for each in started for disk in holdings_of(each).exclusive)
-    return Busy(adding, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
+    groups = {each.started.group for each in entries if each.started and each.id not in configured.primitives} - {""}
+    removed = (entry for state in states for entry in state.resources if entry.id not in configured.primitives)
+    companions = {entry.id for entry in removed if entry.started is not None and entry.started.group in groups}
+    return Busy(adding | companions, frozenset(concerned), disks, frozenset(fenced), frozenset(serving))
 
 
 def find_failed(states: Iterable[NodeState]) -> set[str]:

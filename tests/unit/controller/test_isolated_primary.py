@@ -148,3 +148,16 @@ def test_the_invariant_blocks_a_start_on_the_old_disk_despite_a_proof(monkeypatc
     directive = isolated.PassFence
     monkeypatch.setattr(isolated, "PassFence", lambda name, node, _may_start, why: directive(name, node, True, why))
     assert {wait.code for wait in plan(world.leader.observe()).violations} == {"single-writer"}
+
+
+def test_the_disk_of_a_removed_set_is_not_stopped_while_its_server_is_being_demoted():
+    world = SetWorld.at_rest(PAIR)
+    ((primary, _),) = world.promoted
+    world.text = PAIR.partition("resources:")[0]
+    world.lead()  # without the records of monitors, a pending demotion hides that the server runs
+    world.until(lambda: bool(world.ops("demote")))
+    world.transitions.reschedule("something else has changed")
+    world.advance()
+    assert not world.ops("stop", primary.replace("mariadb", "disk"))
+    world.settle()
+    assert not world.truth
