@@ -164,7 +164,8 @@ class Host(Machine):
             raise SandboxError(
                 f"{text}: use --from etcd and --from api, or run the sandbox as root", Exit.NO_PERMISSION
             )
-        self._set_cuts([*(cut for cut in self.cuts() if cut.peer != peer), Cut(peer, direction)])
+        with self.hold_power():  # a fence may be removing its network namespace
+            self._set_cuts([*(cut for cut in self.cuts() if cut.peer != peer), Cut(peer, direction)])
 
     def heal(self) -> None:
         """Undo every `partition`. Idempotent."""
