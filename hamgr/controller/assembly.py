@@ -51,6 +51,7 @@ def assemble(
     post: Callable[[Event], None],
     is_busy: Callable[[], bool],
     submit: Submit,
+    wake: Callable[[], None],
 ) -> Parts:
     """Nothing of it has an effect yet. post: takes events from other threads. is_busy: as `BusyLoop.is_busy`. submit:
     for the questions to the scheduler that decisions wait for. Raises StoreError."""
@@ -105,6 +106,7 @@ def assemble(
         agents=deps.registry,
         clock=deps.clock,
         now=deps.now,
+        wake=wake,
     )
     link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
     background.closing.callback(link.close)

@@ -123,7 +123,15 @@ class LeaderSession:
         self._wake = loop.wake
         self._scheduler = Apart("scheduler", loop.wake, _ANSWER_S)
         self._parts = parts = assemble(
-            settings, deps, leadership, self._past, self._background, post, loop.is_busy, self._scheduler.submit
+            settings,
+            deps,
+            leadership,
+            self._past,
+            self._background,
+            post,
+            loop.is_busy,
+            self._scheduler.submit,
+            loop.wake,
         )
         self._questions, self._reports = Apart("what-if", loop.wake), Apart("status", loop.wake)
         workloads, kube, submit = self._background.workloads, self._background.kube, self._background.inquiries.submit
@@ -145,7 +153,7 @@ class LeaderSession:
             submit=self._reports.submit,
             outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
-            notices=lambda: self._checkup.notices,
+            notices=lambda: (*self._checkup.notices, *disks.timing.list_notices()),
             not_parked=self._parking.refusals,
         )
         handlers = RequestHandlers(
@@ -205,6 +213,7 @@ class LeaderSession:
             yield Finding("config-map", f"{why}. The previous cluster file stays in effect")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
+        yield from self._leader.node_monitor.silent_nodes.list_findings()
         yield from self._checkup.findings
         yield from self._parking.findings()
         yield from self._background.images.findings()
@@ -409,6 +418,8 @@ class LeaderSession:
                 for name in self._parts.cluster.companions(resource):
                     executor.poke(name)
             return
+        if event.kind is VOLUME_ATTACHMENT:
+            self._leader.disks.timing.note_change(event.change, event.obj, event.old)
         if event.kind in AWAITED:
             self._leader.waiting.wake()
         agents = self._parts.cluster.agents  # the object names no resource
