@@ -33,11 +33,11 @@ UP = frozenset({MembershipState.MEMBER, MembershipState.KUBELET})
 TEXTS = {
     MembershipState.UNSEEN: "node {node} was never seen",
     MembershipState.MEMBER: "node {node} is a member: its hamgrd holds its lease",
-    MembershipState.KUBELET: "node {node} is alive according to its kubelet; no hamgrd runs there",
+    MembershipState.KUBELET: "node {node} is alive according to its kubelet or executor; no hamgrd runs there",
     MembershipState.LOST: "node {node} fell silent",
     MembershipState.FENCED: "node {node} is fenced",
 }
-BECAME = {MembershipState.MEMBER: "a member", MembershipState.KUBELET: "alive by its kubelet"}
+BECAME = {MembershipState.MEMBER: "a member", MembershipState.KUBELET: "alive without hamgrd"}
 
 
 @dataclass(frozen=True, slots=True)

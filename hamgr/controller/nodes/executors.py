@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from hamgr.cib.local_agents import is_local
 from hamgr.cib.model import Cib, Primitive
-from hamgr.cluster.node_rules import NO_EXECUTOR, NodeRule
+from hamgr.cluster.node_rules import NO_EXECUTOR, NOT_ALLOWED, NodeRule
 from hamgr.cluster.tree import tree
 from hamgr.clusterfile.agents import name_of
 from hamgr.local.protocol import DECLARED, PRESENT, Declaration, Presence, parse
@@ -52,5 +52,7 @@ class Executors:
             needed = {name_of(part.agent) for part in tree(top) if isinstance(part, Primitive) and is_local(part.agent)}
             for node in (state.name for state in cib.node_states if needed and state.in_ccm):
                 missing = ", ".join(sorted(needed.difference(self.declared.get(node, _UNREADABLE).agents)))
-                if why := self.explain_absence(node) or (missing and f"executor.agents of {node} lacks {missing}"):
+                if missing:
+                    yield NodeRule(NOT_ALLOWED, top.id, node, f"executor.agents of node {node} lacks {missing}")
+                elif why := self.explain_absence(node):
                     yield NodeRule(NO_EXECUTOR, top.id, node, why)

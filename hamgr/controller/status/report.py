@@ -17,7 +17,7 @@ from hamgr.cib import history
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, WAITS
+from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, NOT_ALLOWED, SHARED, WAITS
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
@@ -95,6 +95,7 @@ class Reporter:
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
         self._observations = parts.observations
+        self._executors = parts.executors
         self._executor = parts.executor
         self._fences = leader.fences
         self._clock = parts.clock
@@ -431,6 +432,8 @@ class Reporter:
         for rule in self._cluster_state.rules:
             if rule.code in (SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
                 continue  # the first three have other findings, and the last two ban no node
+            if rule.code == NOT_ALLOWED:
+                continue  # the node's owner has chosen that
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)
@@ -486,11 +489,16 @@ class Reporter:
         """Members for which level `watchdog` is configured and would be refused."""
         for node in self._configured_members():
             levels = self._fences.config.levels_for(node)
-            if any(LEVELS[level.level].needs_promise for level in levels) and self._observations.promise(node) is None:
+            if not any(LEVELS[level.level].needs_promise for level in levels):
+                continue
+            if (promise := self._observations.promise(node)) is None:
                 text = (
                     f"level watchdog is configured for {node}, whose hamgrd does not have self-fencing enabled: set "
                     "self-fencing there (docs/self-fencing.md)"
                 )
+                yield Finding("no-self-fence", text, node=node)
+            elif node in self._executors.declared and not promise.resets:
+                text = f"level watchdog cannot fence the local resources of {node}: set self-fencing: watchdog there"
                 yield Finding("no-self-fence", text, node=node)
 
 

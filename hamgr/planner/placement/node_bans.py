@@ -31,6 +31,7 @@ from hamgr.cluster.node_rules import (
     NO_EXECUTOR,
     NO_FENCE,
     NO_KUBELET,
+    NOT_ALLOWED,
     SHARED,
     TAINTED,
     WAITS,
@@ -46,7 +47,7 @@ from hamgr.scheduler.engine import run
 from hamgr.scheduler.state import entities
 
 _KEPT_OFF = (CORDONED, TAINTED, ABSENT)
-_LAST_RESORT = (NO_DRIVER, NO_KUBELET, NO_EXECUTOR, BEING_FENCED)
+_LAST_RESORT = (NO_DRIVER, NO_KUBELET, NO_EXECUTOR, NOT_ALLOWED, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"

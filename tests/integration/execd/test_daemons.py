@@ -9,11 +9,13 @@ import pytest
 import yaml
 from fixtures.scripted_ocf import AGENT, install_agent
 from fixtures.waiting import wait_until
+from fixtures.watchdog_device import stand_in
+from hamgr_sandbox.processes import ProcessId, descendants
 
 from hamgr.cli.main import main
 from hamgr.store import Store, StoreConfig
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.timeout(300)]
 
 
 class Pair:
@@ -41,8 +43,8 @@ class Pair:
     def define(self, name, **more):
         return {"id": name, "agent": AGENT, "params": {"dir": str(self.home)}, **more}
 
-    def apply(self, *resources):
-        document = {"cluster": "default", "nodes": ["n1", "n2"], "fencing": {"levels": ["manual"]}}
+    def apply(self, *resources, level="manual"):
+        document = {"cluster": "default", "nodes": ["n1", "n2"], "fencing": {"levels": ["volume", level]}}
         document["constraints"] = [{"location": {"resource": "r", "node": "n1", "score": 1}}]
         (self.home / "c.yaml").write_text(yaml.safe_dump(document | {"resources": resources}))
         assert self.hamgr("apply", "-f", str(self.home / "c.yaml")) == 0
@@ -130,3 +132,26 @@ def test_a_migration_that_outlives_its_leader_leaves_one_instance(pair):
     (pair.home / "go").touch()
     wait_until(lambda: pair.list_changes()[-1] in ("stop n2", "start n1") and pair.hamgr("wait") == 0, 60)
     assert [path.name for path in pair.home.glob("*.state")] == ["r-n1.state"]
+
+
+@pytest.mark.long
+@pytest.mark.root
+def test_level_watchdog_completes_without_kubernetes(pair, etcd_server):
+    with stand_in(pair.home / "dev") as device, closing(Store(StoreConfig((etcd_server.endpoint,)))) as store:
+        with (pair.home / "n1.yaml").open("a") as settings:
+            settings.write(f"self-fencing: watchdog\nself-fence: {{watchdog-device: {device.path}, state-dir: g}}\n")
+        pair.kill("daemon", "n1")
+        pair.start("daemon", "n1")
+        wait_until(lambda: store.get("promises/n1"), 60)
+        guards = [ProcessId.of(pid) for pid in descendants(pair.processes["daemon", "n1"].pid)]
+        try:
+            pair.apply(pair.define("r"), level="watchdog")
+            wait_until(lambda: pair.read("r-n1.state"), 60)
+            pair.kill("daemon", "n1")
+            wait_until(lambda: pair.list_changes() == ["start n1", "start n2"], 60, pair.list_changes)
+            assert device.armed
+            (fence,) = (each for each in store.read("fences/").values.values() if each["proofs"])
+            assert (fence["tried"][0]["code"], fence["proofs"][0]["kind"]) == ("outlives-disks", "self-fenced")
+        finally:
+            for guard in guards:
+                guard.send(9)

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from fixtures.desk import Desk
 from fixtures.leader_world import FILE, POWER_FENCING, World, cluster_file
 
 from hamgr.cib import history
@@ -17,6 +18,7 @@ from hamgr.fencer.observe import discover
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.kube.absent import no_kube
+from hamgr.local.protocol import Declaration
 
 VIP = "{id: vip, agent: 'ocf:heartbeat:IPaddr2', params: {ip: 192.0.2.1}}"
 BOUNDED = VIP.replace("}}", ", hamgr_max_overlap: 10s}}")
@@ -100,3 +102,14 @@ def test_the_fence_of_a_pod_does_not_stop_the_address_in_its_group():
 )
 def test_the_executor_vouches_for_a_node_without_hamgrd(before, view, after):
     assert judge(MembershipState(before), view, Limits()) == after
+
+
+def test_only_nodes_with_a_running_executor_are_chosen():
+    world = World.at_rest(FILE + POWER_FENCING)
+    world.parts.executors.declared.update(dict.fromkeys(("n2", "n3"), Declaration("b", ("ocf:heartbeat:IPaddr2",))))
+    world.parts.executors.present.update(n2="b", n3="an earlier boot")
+    world.apply(with_group(VIP) + POWER_FENCING + "constraints: [{location: {resource: g, node: n3, score: 50}}]")
+    world.settle()
+    assert world.where("vip") == ["n2"]
+    warnings = [each.text.partition(":")[0] for each in Desk(world).look().findings if each.code == "kept-off"]
+    assert warnings == ["hamgr-execd is not running on n3"]
