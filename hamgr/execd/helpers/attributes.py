@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from hamgr.cib import history
-from hamgr.cib.durations import parse_ms
 from hamgr.cib.model import Cib
 from hamgr.cluster.tree import attributes_of, flatten
+from hamgr.clusterfile.options import duration_ms
 from hamgr.execd.helpers.command import NO_ATTRIBUTE, NO_SUCH_OBJECT, CommandFailed, Invocation
 from hamgr.local.protocol import PERMANENT, PRIVATE_PREFIX, PROPERTY, TRANSIENT, Update
 
@@ -26,10 +26,13 @@ def crm_attribute(call: Invocation) -> str:
     kind = _KINDS.get(options.get("type", "reboot" if is_score else "forever" if "node" in options else "crm_config"))
     if not name or kind is None:
         raise CommandFailed(f"it needs --name, and a type out of {', '.join(_KINDS)}")
-    cib = call.cluster.read_cib()
-    node = "" if kind == PROPERTY else _choose_node(call, cib, options)
+    cib = call.cluster.read_last_known_cib() if is_score and not _is_write(options) else call.cluster.read_cib()
+    node = "" if kind == PROPERTY else call.choose_node(cib, options)
     current = _read_values(cib, kind, node).get(name)
-    if "update" in options or "delete" in options:
+    if _is_write(options):
+        is_lasting_delete = "delete" in options and kind != TRANSIENT
+        if is_lasting_delete and name in _read_values(call.cluster.read_applied_file(), kind, node):
+            raise CommandFailed(f"{name} is set in the cluster file, so only an operator can delete it")
         if options.get("update") != current:
             call.cluster.write(Update(kind, node, name, options.get("update")))
         return ""
@@ -52,16 +55,16 @@ def attrd_updater(call: Invocation) -> str:
     if not (name := options.get("name")):
         raise CommandFailed("it needs --name")
     cluster, cib = call.cluster, call.cluster.read_cib()
-    node = _choose_node(call, cib, options)
+    node = call.choose_node(cib, options)
     values = _read_values(cib, TRANSIENT, node)
     is_private = name not in values and ("private" in options or PRIVATE_PREFIX + name in values)
     key = PRIVATE_PREFIX + name if is_private else name
-    if "update" not in options and "delete" not in options:
+    if not _is_write(options):
         delayed = cluster.get_delayed(node, key)
         if (value := values.get(key) if delayed is None else delayed.value) is None:
             raise CommandFailed(f"Could not query value of {name}: attribute does not exist", NO_ATTRIBUTE)
         return f'name="{name}" host="{node}" value="{value}"'
-    update, delay_s = Update(TRANSIENT, node, key, options.get("update")), parse_ms(options.get("delay")) / 1000
+    update, delay_s = Update(TRANSIENT, node, key, options.get("update")), _parse_delay_s(options.get("delay") or "0")
     is_change = update.value != values.get(key)
     if is_change and delay_s > 0 and key in values:
         cluster.write_later(update, delay_s)
@@ -72,11 +75,17 @@ def attrd_updater(call: Invocation) -> str:
     return ""
 
 
-def _choose_node(call: Invocation, cib: Cib, options: Mapping[str, str]) -> str:
-    node = options.get("node") or call.cluster.node
-    if node != call.cluster.node and all(each.name != node for each in cib.nodes):
-        raise CommandFailed(f"there is no node {node}", NO_SUCH_OBJECT)
-    return node
+def _is_write(options: Mapping[str, str]) -> bool:
+    if len(options.keys() & {"query", "update", "delete"}) > 1:
+        raise CommandFailed("it takes only one of --query, --update and --delete")
+    return "update" in options or "delete" in options
+
+
+def _parse_delay_s(text: str) -> float:
+    try:
+        return duration_ms(text) / 1000
+    except ValueError as error:
+        raise CommandFailed(f"--delay: {error}") from None
 
 
 def _read_values(cib: Cib, kind: str, node: str) -> Mapping[str, str]:

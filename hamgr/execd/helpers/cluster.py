@@ -20,6 +20,7 @@ from hamgr.store.store import Store
 
 _WRITE_TIMEOUT_S = 15.0  # covers a change of leader
 _POLL_S = 0.02
+_RETRY_S = 10.0  # so that a monitor waits for an unreachable etcd once, not in each of its calls
 
 log = structlog.get_logger(__name__)
 
@@ -33,9 +34,31 @@ class ClusterAccess:
         self._boot_id = boot_id
         self._lock = threading.Lock()
         self._delayed: dict[tuple[str, str], Update] = {}
+        self._last_cib: Cib | None = None
+        self._retry_at = 0.0
 
     def read_cib(self) -> Cib:
         """Return the configuration with overrides and node states. Raises ConfigError too."""
+        cib = self._fetch_cib()
+        self._last_cib, self._retry_at = cib, 0.0
+        return cib
+
+    def read_last_known_cib(self) -> Cib:
+        """Like `read_cib`, but return the previous result while etcd is down, so that healthy monitors pass."""
+        if self._last_cib is None:
+            return self.read_cib()
+        if time.monotonic() >= self._retry_at:
+            try:
+                return self.read_cib()
+            except StoreUnavailable:
+                self._retry_at = time.monotonic() + _RETRY_S
+        return self._last_cib
+
+    def read_applied_file(self) -> Cib:
+        """Return the configuration without overrides."""
+        return _load_configuration(self._store.read(CONFIG).value(CONFIG, {}).get("text", ""), frozenset())
+
+    def _fetch_cib(self) -> Cib:
         found = self._store.read_each((CONFIG, STATE))
         records = recorded(found[STATE]).records
         cib = _load_configuration(found[CONFIG].value(CONFIG, {}).get("text", ""), frozenset(records.states))
@@ -78,6 +101,6 @@ class ClusterAccess:
             log.warning("attribute_not_written", name=update.name, error=str(error))
 
 
-@lru_cache(maxsize=1)
+@lru_cache(maxsize=2)
 def _load_configuration(text: str, nodes: frozenset[str]) -> Cib:
     return load_yaml(text, "the applied cluster file").with_nodes(nodes).to_live_cib()

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import getopt
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from hamgr.cib.model import Cib
 from hamgr.execd.helpers.cluster import ClusterAccess
 
 USAGE, NO_ATTRIBUTE, NOT_CONNECTED, NO_SUCH_OBJECT = 64, 78, 102, 105  # as Pacemaker's commands exit
@@ -46,3 +47,10 @@ class Invocation:
         if any(rest):
             raise CommandFailed(f"unexpected argument {' '.join(rest)}")
         return {names[option.lstrip("-")]: value for option, value in options}
+
+    def choose_node(self, cib: Cib, options: Mapping[str, str]) -> str:
+        """Return the option --node, or the caller's node."""
+        node = options.get("node") or self.cluster.node
+        if node != self.cluster.node and all(each.name != node for each in cib.nodes):
+            raise CommandFailed(f"there is no node {node}", NO_SUCH_OBJECT)
+        return node

@@ -12,7 +12,7 @@ def crm_node(call: Invocation) -> str:
         raise CommandFailed("it needs one of --name, --partition, --list and --quorum")
     if "name" in options:
         return call.cluster.node
-    cib = call.cluster.read_cib()  # fails without etcd's quorum
+    cib = call.cluster.read_cib() if "quorum" in options else call.cluster.read_last_known_cib()
     is_up = {node.name: history.node_state(cib, node.name).in_ccm for node in cib.nodes}
     if "partition" in options:
         return " ".join(name for name in is_up if is_up[name])

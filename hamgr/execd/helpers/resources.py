@@ -19,7 +19,7 @@ def crm_resource(call: Invocation) -> str:
     )
     if not (name := base_of(options.get("resource", ""))):
         raise CommandFailed("it needs --resource")
-    cib = call.cluster.read_cib()
+    cib = call.cluster.read_last_known_cib() if "get-parameter" in options else call.cluster.read_cib()
     resource = next((part for top in cib.resources for part in tree(top) if part.id == name), None)
     if resource is None:
         raise CommandFailed(f"Resource '{name}' not found", NO_SUCH_OBJECT)
@@ -29,7 +29,7 @@ def crm_resource(call: Invocation) -> str:
             for node, role in dict(locate(cib, resource)).items()
         )
     if "ban" in options and "node" in options:
-        call.cluster.write(Update(BAN, name, options["node"], ""))
+        call.cluster.write(Update(BAN, name, call.choose_node(cib, options), ""))
         return ""
     if "meta" in options or not isinstance(resource, Primitive):
         values = inherit_meta(cib, name)
@@ -40,8 +40,10 @@ def crm_resource(call: Invocation) -> str:
             raise CommandFailed(f"Attribute '{wanted}' not found for '{name}'", NO_SUCH_OBJECT)
         return values[wanted]
     changed = options.get("set-parameter") or options.get("delete-parameter")
-    if not changed or "utilization" not in options:
+    if not changed or "utilization" not in options or not isinstance(resource, Primitive):
         raise CommandFailed("agents can locate or ban a resource, read its settings, and change its utilization")
+    if ("set-parameter" in options) != ("parameter-value" in options):
+        raise CommandFailed("--set-parameter and --parameter-value need each other")
     if values.get(changed) != options.get("parameter-value"):
         call.cluster.write(Update(UTILIZATION, name, changed, options.get("parameter-value")))
     return ""
