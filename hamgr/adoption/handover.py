@@ -15,6 +15,7 @@ from hamgr.api.status import some_of
 from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    ANNOTATION_REJECTED,
     CONFIG_MAP,
     FINALIZER,
     LABEL_CLUSTER,
@@ -24,8 +25,10 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
+    annotations_of,
     is_terminating,
     labels_of,
+    lent_template,
     listed_in,
     name_of,
     namespace_of,
@@ -96,6 +99,15 @@ class Handover:
                     f"{self.workload.namespace}/{_RESERVED_CLAIMS} first"
                 )
 
+    def require_working_template(self) -> None:
+        """Kubernetes would start the current template even if hamgr has rolled it back."""
+        current = lent_template(self.workload.obj)
+        if any(annotations_of(pod).get(ANNOTATION_REJECTED) == current for pod in self.workload.list_pods(self.kube)):
+            raise AdoptionError(
+                f"cannot release {self.workload}: its current template failed to start, and hamgr runs the previous "
+                "one. Correct the template first; `hamgr events` shows the failure"
+            )
+
     def stop_own_pod(self) -> None:
         self.workload.make_patch(lent=True).apply(self.kube)
 
@@ -119,14 +131,20 @@ class Handover:
         with suppress(Forbidden):
             self.wait(find_attached)
 
-    def await_hamgr_gone(self) -> None:
+    def give_back(self) -> None:
+        """Start the workload's own pod once hamgr's pods are gone."""
+        self._await_hamgr_gone()
+        self._start_own_pod()
+        self._remove_leftovers()
+
+    def _await_hamgr_gone(self) -> None:
         def find_remains() -> str:
             pods = (pod for pod in self.workload.list_pods(self.kube) if LABEL_CLUSTER in labels_of(pod))
             return next((f"hamgr to stop pod {name_of(pod)}" for pod in pods), "")
 
         self.wait(find_remains)
 
-    def start_own_pod(self) -> None:
+    def _start_own_pod(self) -> None:
         self.workload.make_patch(lent=False).apply(self.kube)
 
         def find_unready() -> str:
@@ -138,7 +156,7 @@ class Handover:
 
         self.wait(find_unready)
 
-    def remove_leftovers(self) -> None:
+    def _remove_leftovers(self) -> None:
         """`kubectl rollout undo` must not find a gated template."""
         sets = filter(is_adopted, self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items)
         uid = uid_of(self.workload.obj)

@@ -85,8 +85,8 @@ def find_resources(file: ClusterFile, workload: Workload) -> list[Resource]:
             continue
         if isinstance(top, Clone):
             raise AdoptionError(
-                f"cannot release {workload}: Kubernetes alone cannot run the set {top.id}. Dump its data, then remove "
-                "it with `hamgr config edit`"
+                f"{workload} is the template of the set {top.id}, which Kubernetes alone cannot run. To take it out "
+                "of hamgr, dump its data, then remove it with `hamgr config edit`"
             )
         if others := [part.id for part in parts if not belongs(part)]:
             raise AdoptionError(

@@ -125,9 +125,7 @@ class Adoption:
             else:
                 for patch in filter(None, map(workload.restore_service, workload.find_services(kube))):
                     patch.apply(kube)
-                handover.await_hamgr_gone()
-                handover.start_own_pod()
-                handover.remove_leftovers()
+                handover.give_back()
         _report(f"{name} runs without hamgr again.")
 
     def _find_unstarted(self) -> str:

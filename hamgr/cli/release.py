@@ -71,6 +71,7 @@ class Release:
         if not self.ids:
             return
         require_ours(self._store)
+        handover.require_working_template()
         diagnosis = ask_through(self._store, Diagnose(), handover.timeout_s)
         own = [leaf for leaf in published(self._store).leaves() if leaf.id in self.ids]
         if held := [leaf.id for leaf in own if leaf.maintenance or not leaf.managed]:
@@ -92,9 +93,7 @@ class Release:
             write(self._store, self._revision, self._after, origin)
         if self._revision is not None:
             handover.wait(self._find_pending)
-        handover.await_hamgr_gone()
-        handover.start_own_pod()
-        handover.remove_leftovers()
+        handover.give_back()
 
     def _find_pending(self) -> str:
         """A missing pod proves nothing: a start may be under way, or a fence that has not yet detached the disk."""

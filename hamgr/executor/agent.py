@@ -39,7 +39,8 @@ class ActionResult:
     refused: the instance has the role that it had before, whatever was begun is undone. That is no failure either: the
     scheduler is asked again, at once when the attributes say something new (such as a promotion score). Of a probe that
     says OK: the instance is there and does not serve yet; if its start was interrupted, that is made again.
-    ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event.
+    ``acted``: of a monitor that has changed something which people should hear of: its reason becomes an event. Of a
+    start: the new definition failed and the previous one runs, so `restart --wait` and `apply --wait` fail.
     ``has_all``: of a promotion: the instance is known to have all writes that were acknowledged.
     ``not_its_own``: of a monitor that fails: the disk or the kubelet is at fault, not the application.
     """

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 import yaml
-from fixtures.plain_workload import Shop
+from fixtures.plain_workload import CONTAINER, Shop
 
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, STATEFUL_SET
 
@@ -61,3 +61,21 @@ def test_an_interrupted_adoption_is_undone_and_a_killed_one_is_finished(shop, at
         assert shop.read_state() == before
         shop.interrupt_adoption(at, signal.SIGKILL)
         assert "can fail over" in shop.run("adopt", shop.name, "--yes")
+
+
+@pytest.mark.long
+def test_a_rolled_back_template_fails_a_restart_and_is_not_released(shop, live):
+    def set_container(container):
+        patch = {"spec": {"template": {"spec": {"containers": [container]}}}}
+        live.request("patch", shop.kind.path("shop", "default"), patch)
+
+    shop.run("adopt", shop.name, "--yes")
+    with shop.writing() as writer:
+        set_container(CONTAINER | {"command": ["false"]})
+        live.wait(lambda: "runs the previous one" in live.hamgr("status").stdout)
+        live.await_more(writer)
+        assert "its current template failed to start" in live.hamgr("release", shop.name, "--yes").stderr
+        restart = live.hamgr("restart", "shop", "--wait")
+        assert (restart.returncode, "the new one failed" in restart.stderr) == (1, True), restart.stderr
+        set_container(CONTAINER)
+        shop.run("release", shop.name, "--yes")

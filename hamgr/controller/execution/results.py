@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import structlog
 
+from hamgr.api.requests import Restart
 from hamgr.cib import history, scores
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, number_of
@@ -196,7 +197,8 @@ class OperationResults:
             self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))
         if result.op.task == "start" and run is not None:
             failure = f"the start of {result.op.name} on {result.op.node} has failed: {result.reason}"
-            self._waiting.end(result.op.name, failure if failed else "", run.began)
+            is_undone = result.acted and isinstance(self._waiting.last_order, Restart | None)  # None: a cluster file
+            self._waiting.end(result.op.name, failure if failed or is_undone else "", run.began)
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
         if not failed and in_flight and result.op.task in ("start", "monitor") and executed.rc in RUNS:
