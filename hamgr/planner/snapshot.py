@@ -56,7 +56,8 @@ class Activity:
 
     # Checks before voluntary stops
     checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
-    start_checks: Mapping[str, str] = field(default_factory=dict)  # by `identify_start`: the obstacle; empty: none
+    switchover_agents: frozenset[str] = frozenset()  # those with the action `check-switchover`
+    start_checks: Mapping[str, str] = field(default_factory=dict)  # by `identify_check`: the obstacle; empty: none
     forced: frozenset[str] = frozenset()  # instances that an operator has told to stop without a check
 
     # Fencing

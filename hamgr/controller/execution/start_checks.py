@@ -1,37 +1,44 @@
-"""Runs the action `check-start` for the starts that voluntary stops wait for, and remembers the results."""
+"""Runs `check-start` and `check-switchover` for the voluntary stops that wait for them, and remembers the results."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from math import inf
 
+from hamgr.api.status import Finding
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
 from hamgr.executor.agent import GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
-from hamgr.planner.admission.replacements import identify_start
+from hamgr.executor.sets import CHECK_SWITCHOVER
+from hamgr.planner.admission.replacements import identify_check
 from hamgr.planner.result import Plan
 from hamgr.planner.snapshot import Activity
 from hamgr.scheduler.transition import GraphAction
 
 CHECK_START = "check-start"
-_TIMEOUT_MS = 5_000
+_TASKS = {"start": CHECK_START, "demote": CHECK_SWITCHOVER}
+_TIMEOUT_MS = 7_500
 _VALID_S = 5.0  # after that, a start that passed is forgotten and one that failed is checked again
 _AT_ONCE = 16
 
 
 @dataclass(slots=True)
 class _Check:
-    start: GraphAction
+    action: GraphAction
     obstacle: str | None = None  # of the last result; empty: the start would work
     is_due: bool = True
     running: Future[OpResult] | None = None
     began: float = -inf
     ended: float = -inf
+
+    def describe(self) -> str:
+        verb = "start" if self.action.task == "start" else "be demoted"
+        return f"{self.action.resource} cannot {verb} on {self.action.node}: {self.obstacle}"
 
 
 class StartChecks:
@@ -44,20 +51,28 @@ class StartChecks:
         self._forced: frozenset[str] = frozenset()
 
     def add_to(self, activity: Activity) -> Activity:
-        parts = self._parts
         return replace(
             activity,
-            checked_agents=frozenset(
-                n for n in parts.cluster.agents if CHECK_START in parts.agents.get(n).other_actions()
-            ),
+            checked_agents=self._list_agents(CHECK_START),
+            switchover_agents=self._list_agents(CHECK_SWITCHOVER),
             start_checks={key: check.obstacle for key, check in self._checks.items() if check.obstacle is not None},
             forced=self._forced,
         )
 
+    def _list_agents(self, task: str) -> frozenset[str]:
+        parts = self._parts
+        return frozenset(name for name in parts.cluster.agents if task in parts.agents.get(name).other_actions())
+
     @property
     def obstacles(self) -> dict[str, str]:
-        """For each instance that keeps serving because its planned start would fail, a sentence."""
+        """For each instance that keeps serving because its planned start or switchover would fail, a sentence."""
         return _describe(self._checks[key] for key in sorted(self._planned))
+
+    def list_findings(self) -> Iterator[Finding]:
+        for check in (self._checks[key] for key in sorted(self._planned) if self._checks[key].obstacle):
+            code = "start-impossible" if check.action.task == "start" else "restart-waits"
+            text = f"{check.describe()}. It keeps serving, and is moved or restarted once that is fixed"
+            yield Finding(code, text, resource=check.action.resource)
 
     def force(self, starts: Iterable[GraphAction]) -> None:
         """Skip the check for these instances until they are stopped, or no longer planned to be."""
@@ -65,8 +80,8 @@ class StartChecks:
 
     def note_plan(self, plan: Plan) -> bool:
         """Begin the checks that a plan lacks. Return whether they have all ended already."""
-        self._forced &= {action.resource for action in plan.transition.actions if action.task == "stop"}
-        self._planned = set(map(identify_start, plan.checks))
+        self._forced &= {action.resource for action in plan.transition.actions if action.task in ("stop", "demote")}
+        self._planned = set(map(identify_check, plan.checks))
         missing = [check for check in map(self._find, plan.checks) if check.obstacle is None]
         self._poll()
         return bool(missing) and not self._parts.transitions.is_checking
@@ -98,14 +113,14 @@ class StartChecks:
             self._parts.transitions.reschedule("planned starts were checked")
 
     def _find(self, start: GraphAction) -> _Check:
-        return self._checks.setdefault(identify_start(start), _Check(start))
+        return self._checks.setdefault(identify_check(start), _Check(start))
 
     def _poll(self) -> None:
         now, room = self._parts.clock(), _AT_ONCE - sum(bool(check.running) for check in self._checks.values())
         for check in self._checks.values():
             if check.is_due and not check.running and room > 0:
                 check.running, check.began, check.is_due = (
-                    self._parts.executor.look(self._to_op(check.start)),
+                    self._parts.executor.look(self._to_op(check.action)),
                     now,
                     False,
                 )
@@ -120,26 +135,16 @@ class StartChecks:
         resource = base_of(start.resource)
         unique = self._parts.cluster.configured.unique.get(resource)
         meta = {**start.meta, **({} if unique is None else {GLOBALLY_UNIQUE: str(unique).lower()})}
-        return Op(
-            resource,
-            registry_name(start.agent),
-            CHECK_START,
-            start.node,
-            start.resource,
-            0,
-            _TIMEOUT_MS,
-            start.params,
-            meta,
-        )
+        task, agent = _TASKS[start.task], registry_name(start.agent)
+        return Op(resource, agent, task, start.node, start.resource, 0, _TIMEOUT_MS, start.params, meta)
 
 
 def _read_obstacle(future: Future[OpResult]) -> str:
     if not future.done():
-        return f"its agent's {CHECK_START} did not answer"
+        return "its agent's check did not answer"
     result = future.result()
-    return "" if result.rc is Ocf.OK else result.reason or f"its agent's {CHECK_START} failed"
+    return "" if result.rc is Ocf.OK else result.reason or "its agent's check failed"
 
 
 def _describe(checks: Iterable[_Check]) -> dict[str, str]:
-    failed = ((check.start, check.obstacle) for check in checks if check.obstacle)
-    return {start.resource: f"{start.resource} cannot start on {start.node}: {obstacle}" for start, obstacle in failed}
+    return {check.action.resource: check.describe() for check in checks if check.obstacle}

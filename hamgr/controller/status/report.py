@@ -445,9 +445,7 @@ class Reporter:
             )
         for why in self._transitions.waiting_restarts:
             yield Finding("restart-waits", why)
-        for resource, why in self._start_checks.obstacles.items():
-            text = f"{why}. It keeps serving, and is moved or restarted once that is fixed"
-            yield Finding("start-impossible", text, resource=resource)
+        yield from self._start_checks.list_findings()
         for wait in self._transitions.violations:
             text = f"{wait}. hamgr blocked an unsafe action in its own plan: attach `hamgr report` to a bug report"
             yield Finding("plan-violation", text, resource=wait.resource, node=wait.node)

@@ -6,14 +6,15 @@ from collections.abc import Iterable, Iterator
 
 from hamgr.cluster.graph import with_what_waits
 from hamgr.clusterfile.agents import name_of
+from hamgr.executor.sets import SUCCESSOR
 from hamgr.planner.actions import remove_actions
 from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
 from hamgr.planner.draft import Draft
 from hamgr.scheduler.transition import GraphAction, Transition
 
 
-def identify_start(start: GraphAction) -> str:
-    return f"{start.resource} {start.node} {start.op_digest}"
+def identify_check(action: GraphAction) -> str:
+    return f"{action.resource} {action.node} {action.meta.get(SUCCESSOR, action.op_digest)}"
 
 
 def find_starts_to_check(draft: Draft) -> Iterator[GraphAction]:

@@ -11,8 +11,9 @@ from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monit
 from hamgr.planner.admission.cancellation import find_cancelled_starts
 from hamgr.planner.admission.probes import defer_until_probed
 from hamgr.planner.admission.promotions import promote_first
-from hamgr.planner.admission.replacements import defer_starts, find_starts_to_check, identify_start
+from hamgr.planner.admission.replacements import defer_starts, find_starts_to_check, identify_check
 from hamgr.planner.admission.running import defer_conflicts, find_busy, find_tied_to_unprobed
+from hamgr.planner.admission.successors import find_switchovers_to_check
 from hamgr.planner.admission.switchover import order_monitors_after_clients
 from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
 from hamgr.planner.draft import Draft
@@ -81,10 +82,23 @@ def wait_for_start_checks(draft: Draft) -> None:
     plan, results = draft.plan, draft.activity.start_checks
     plan.checks = tuple(find_starts_to_check(draft))
     for start in plan.checks:
-        if obstacle := results.get(identify_start(start)):
+        if obstacle := results.get(identify_check(start)):
             narrow(plan, defer_starts(plan.runnable, [start]), "start-impossible", obstacle)
-    if unchecked := [start for start in plan.checks if identify_start(start) not in results]:
+    if unchecked := [start for start in plan.checks if identify_check(start) not in results]:
         narrow(plan, defer_starts(plan.runnable, unchecked), "start-unchecked", "the start is checked first")
+
+
+def wait_for_switchover_checks(draft: Draft) -> None:
+    plan = draft.plan
+    for demotion, promotion in list(find_switchovers_to_check(draft)):
+        plan.checks += (demotion,)
+        obstacle = draft.activity.start_checks.get(identify_check(demotion))
+        if obstacle is None:
+            narrow(
+                plan, defer_starts(plan.runnable, [promotion]), "switchover-unchecked", "the servers are checked first"
+            )
+        elif obstacle:
+            narrow(plan, defer_starts(plan.runnable, [promotion]), "switchover-impossible", obstacle)
 
 
 def keep_serving(draft: Draft) -> None:
@@ -106,6 +120,7 @@ RULES: tuple[Callable[[Draft], None], ...] = (
     wait_for_promotions,
     wait_for_running_actions,
     wait_for_start_checks,
+    wait_for_switchover_checks,
     keep_serving,
     redirect_clients_first,
 )

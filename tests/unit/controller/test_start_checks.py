@@ -103,3 +103,52 @@ def test_file_with_an_agent_that_cannot_run_is_not_applied(agent):
     assert refused.value.code == 78
     with pytest.raises(gitops.Refused, match="cannot run"):
         gitops.checked(text, "test", SPECS)
+
+
+def serve_with_locked_replica():
+    day = SetDay(file_with("pair", "location: {resource: a, node: n2, role: Promoted, score: INFINITY}"))
+    day.rest()
+    assert [node for _, node in day.masters()] == ["n2"]
+    locked = Ocf.ERR_GENERIC, ExecStatus.DONE, "a session holds a global read lock"
+    day.executor.check_switchover = lambda op: at_once(lambda: OpResult(op, *locked))
+    day.trace.clear()
+    return day
+
+
+def test_constraint_touches_no_client_until_the_switchover_can_work():
+    day = serve_with_locked_replica()
+    day.change("Promoted, score: INFINITY", "Promoted, score: -INFINITY")
+    for _ in range(20):
+        day.advance(1)
+    assert (day.trace, day.executor.busy()) == ([], ())
+    assert any("global read lock" in finding.text for finding in Desk(day).look().findings)
+    del day.executor.check_switchover
+    day.advance(6)
+    day.rest()
+    assert [node for _, node in day.masters()] == day.where("svc") == ["n3"]
+
+
+def test_standby_of_the_masters_node_is_refused_unless_forced():
+    day = serve_with_locked_replica()
+    with pytest.raises(Refusal, match="cannot be demoted on n2: a session holds"):
+        day.order("standby", node="n2", on=True)
+    day.order("standby", node="n2", on=True, anyway=True)
+    day.rest()
+    assert [node for _, node in day.masters()] == ["n3"]
+
+
+@pytest.mark.parametrize("fault", ["node", "master", "svc"])
+def test_blocked_switchover_delays_no_recovery(fault):
+    def measure_recovery(*, blocked):
+        day = serve_with_locked_replica()
+        if blocked:
+            day.change("Promoted, score: INFINITY", "Promoted, score: -INFINITY")
+        day.advance(1)
+        began = day.time
+        day.lose("n2") if fault == "node" else day.sick.add(("svc", "n2") if fault == "svc" else day.masters()[0])
+        while not any(line.startswith("start svc") for line in day.trace) and day.time < began + 60:
+            day.rest()
+        assert [node for _, node in day.masters()] == day.where("svc") != []
+        return day.time - began
+
+    assert measure_recovery(blocked=True) < measure_recovery(blocked=False) + 2 < 60
