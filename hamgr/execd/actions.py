@@ -53,8 +53,14 @@ class Actions:
     def _perform_if_allowed(self, call: Call, launcher: Launcher) -> Reply:
         if call.task not in (_OCF_TASKS if call.agent.startswith("ocf:") else _BASIC_TASKS):
             return Reply(Ocf.ERR_UNIMPLEMENTED, f"{call.agent} has no action {call.task}")
+        known = self.ledger.get(call.instance)
+        if known and known.call.agent == call.agent and call.task in ("demote", "stop"):
+            # The leader records no secrets, so it has none for a resource that has left the cluster file.
+            secrets = {name: value for name, value in known.call.params.items() if is_secret_name(name)}
+            call = replace(call, params={**secrets, **call.params})
         if refusal := find_refusal(self.allowed, call):
-            known = self.ledger.get(call.instance)
+            if known is None and call.task == "monitor" and any(each.agent == call.agent for each in self.allowed):
+                return Reply(Ocf.ERR_PERM, refusal, is_unknown=True)  # somebody else may have started it
             if known is None or call.task not in ("monitor", "demote", "stop"):
                 return self._decline(call, Ocf.ERR_PERM, refusal)
             # What ran before the settings or the parameters changed can still be watched and stopped.

@@ -63,6 +63,7 @@ class Reply:
     reason: str = ""
     timed_out: bool = False
     output: str = ""
+    is_unknown: bool = False  # a probe that was not allowed to look
 
 
 @dataclass(frozen=True, slots=True)

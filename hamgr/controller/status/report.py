@@ -17,7 +17,7 @@ from hamgr.cib import history
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, NOT_ALLOWED, SHARED, WAITS
+from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, WAITS
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
@@ -432,8 +432,6 @@ class Reporter:
         for rule in self._cluster_state.rules:
             if rule.code in (SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
                 continue  # the first three have other findings, and the last two ban no node
-            if rule.code == NOT_ALLOWED:
-                continue  # the node's owner has chosen that
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)

@@ -156,7 +156,8 @@ def test_the_nodes_settings_restrict_agents_and_parameters(node):
     node.allowed[:] = [AllowedAgent(agent=AGENT, params={"dir": str(node.home)})]
     extra = {"dir": str(node.home), "port": "1"}
     for refused in ({"agent": "lsb:script"}, {"params": extra}, {"params": {}}, {"meta": {"a": "$b"}}):
-        assert [node.ask(task, **refused).rc for task in ("monitor", "start", "stop")] == [7, 4, 0]
+        assert [node.ask(task, **refused).rc for task in ("start", "stop")] == [4, 0]
+        assert node.ask("monitor", **refused).is_unknown == ("agent" not in refused)
     assert node.list_actions() == []
 
 
@@ -178,3 +179,9 @@ def test_init_scripts_have_their_own_exit_codes(node):
         (node.home / "script").write_text(f"#!/bin/sh\n[ $1 = {action} ] && exit {code}; exit 0")
         (node.home / "script").chmod(0o755)
         assert node.ask(task, agent="lsb:script", params={}).rc == rc
+
+
+def test_a_stop_gets_the_secrets_of_the_start(node):
+    (node.home / "on-stop").write_text('[ "$OCF_RESKEY_password" = hunter2 ] || exit 1')
+    node.ask("start", params={"dir": str(node.home), "password": "hunter2"})
+    assert node.ask("stop").rc == 0

@@ -155,3 +155,20 @@ def test_level_watchdog_completes_without_kubernetes(pair, etcd_server):
         finally:
             for guard in guards:
                 guard.send(9)
+
+
+@pytest.mark.long
+def test_nothing_starts_while_a_node_refuses_the_probes_parameters(pair, capsys):
+    def restart_executor(settings):
+        (pair.home / "n2.yaml").write_text(settings)
+        pair.kill("execd", "n2")
+        pair.start("execd", "n2")
+
+    (pair.home / "r-n2.state").write_text("0")
+    original = (pair.home / "n2.yaml").read_text()
+    restart_executor(original.replace(AGENT, f"{{agent: '{AGENT}', params: {{dir: /typo}}}}"))
+    pair.apply(pair.define("r"))
+    wait_until(lambda: "does not allow this value" in (pair.hamgr("status"), capsys.readouterr().out)[1], 90)
+    restart_executor(original)
+    wait_until(lambda: "monitor n2" in pair.read("r.log") and pair.hamgr("wait") == 0, 90)
+    assert pair.list_changes() == []

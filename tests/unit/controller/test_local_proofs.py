@@ -112,4 +112,9 @@ def test_only_nodes_with_a_running_executor_are_chosen():
     world.settle()
     assert world.where("vip") == ["n2"]
     warnings = [each.text.partition(":")[0] for each in Desk(world).look().findings if each.code == "kept-off"]
-    assert warnings == ["hamgr-execd is not running on n3"]
+    assert sorted(warnings) == ["executor.agents of node n1 lacks ocf", "hamgr-execd is not running on n3"]
+    world.apply(
+        with_group(VIP) + POWER_FENCING + "constraints: [{location: {resource: g, node: n1, score: -INFINITY}}]"
+    )
+    world.settle()
+    assert [rule.node for rule in world.cluster_state.rules] == ["n3"]

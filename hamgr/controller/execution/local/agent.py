@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 
 from hamgr.controller.execution.local.calls import Calls, Sent
@@ -54,10 +55,16 @@ class LocalAgent(Agent):
         sent = self._calls.find_monitor(ctx.node, call) if ctx.interval_ms else None
         sent = sent or self._calls.send(ctx.node, call, ctx.cancelled)
         try:
-            return _to_result(action, self._await_reply(sent, ctx))
+            reply = self._await_reply(sent, ctx)
         finally:
             if not ctx.interval_ms:
                 sent.is_wanted = False
+        if reply.is_unknown:
+            ctx.held_up(reply.reason)
+            while not ctx.over():
+                time.sleep(min(_POLL_S, ctx.left_s()))
+            raise StoreUnavailable(reply.reason)
+        return _to_result(action, reply)
 
     def _answer_without_executor(self, action: str, ctx: ActionContext) -> ActionResult:
         why = self._executors.explain_absence(ctx.node)
