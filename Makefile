@@ -23,7 +23,7 @@ setup: ## install Debian packages and the virtual environment
 setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
 	@tools/setup-real
 
-ifneq ($(filter classic,$(SET)),)
+ifneq ($(filter classic vm,$(SET)),)
 demo: demo-$(SET)
 else
 demo: $(SETUP_BACK_END) ## measure MariaDB's outage in eight faults (SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
@@ -143,3 +143,10 @@ campaign-classic-bugs: setup-classic ## one deliberate bug for each of those aud
 bench-classic: setup-classic ## a host crash in that pair, under hamgr and under Pacemaker (root; installs Pacemaker and Corosync)
 	@tools/setup corosync:corosync pacemakerd:pacemaker
 	@$(BIN)/python bench/classic_pair.py $(BENCH_ARGS)
+
+.PHONY: setup-vm demo-vm
+setup-vm: setup-classic
+	@tools/setup libvirtd:libvirt-daemon virsh:libvirt-clients qemu-system-x86_64:qemu-system-x86 x86_64-linux-gnu-as:binutils-x86-64-linux-gnu
+
+demo-vm: setup-vm ## the same as `make demo SET=vm`: a libvirt guest is migrated live and survives a host crash (root)
+	@$(BIN)/python -m hamgr_sandbox.classic.vm.demo $(DEMO_ARGS)

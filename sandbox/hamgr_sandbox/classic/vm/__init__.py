@@ -1,0 +1,1 @@
+"""A libvirt guest on the classic pair."""
