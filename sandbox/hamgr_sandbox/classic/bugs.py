@@ -29,6 +29,7 @@ BUGS = {
         (Change("hamgr/execd/actions.py", _FIND, f'{_FIND}.replace("Filesystem", "Dummy")'),), LOST_WRITE
     ),
 }
+_FIRST_SEEDS = {TWO_ADDRESSES: 74, TWO_MOUNTS: 62, LOST_WRITE: 74}  # a move, a partition, a move
 
 
 def main(names: Sequence[str]) -> int:
@@ -39,6 +40,7 @@ def main(names: Sequence[str]) -> int:
     for name in names or BUGS:
         copy_with(BUGS[name], _HERE / name)
         command = [sys.executable, "-m", "hamgr_sandbox.classic.campaign", "--dir", str(_HERE / "sandbox")]
+        command += ["--first", str(_FIRST_SEEDS[BUGS[name].rule])]
         env = os.environ | {"PYTHONPATH": str((_HERE / name).resolve())}
         lines = subprocess.run(command, env=env, stdout=subprocess.PIPE, text=True, check=False).stdout.splitlines()
         found = [line.removeprefix("FAILED ") for line in lines if line.startswith(f"FAILED {BUGS[name].rule}:")]

@@ -20,8 +20,8 @@ class PodAddress:
 
     @property
     def listen_address(self) -> str:
-        """What a server in the pod binds to: with a network of its own everything, otherwise its address alone."""
-        return "0.0.0.0" if self.netns else self.ip
+        """What a server in the pod binds to: every address, unless it shares the machine's loopback with other pods."""
+        return self.ip if self.ip.startswith("127.") and not self.netns else "0.0.0.0"
 
 
 class PodNetwork(Protocol):
