@@ -113,7 +113,7 @@ kill-matrix: setup ## SIGKILL of the leader at every point of every fencing leve
 clean: ## remove what builds and tests leave
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis *.egg-info
 
-.PHONY: fuzz campaign-scheduler bench-scheduler bench-at-rest
+.PHONY: fuzz campaign-scheduler bench-scheduler bench-cloud bench-at-rest
 fuzz: setup ## fuzz the records in etcd, N (5000) times
 	@HAMGR_FUZZ=$(or $(N),5000) $(BIN)/pytest -q --timeout 0 tests/unit/controller/test_fuzzed_keys.py
 
@@ -122,6 +122,9 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
+
+bench-cloud: setup-real ## a host crash with fast and slow storage, beside a plain Deployment; draws docs/failover.svg (root; about an hour)
+	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 bench-at-rest: ## compare idle CPU time, memory and `hamgr status` with Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
 	@tools/setup corosync:corosync pacemakerd:pacemaker
