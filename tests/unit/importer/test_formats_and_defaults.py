@@ -72,3 +72,8 @@ def test_constraint_on_a_template_is_kept(imported):
         '<constraints><rsc_location id="l" rsc="t" node="n1" score="5"/></constraints>',
     )
     assert [location.rsc.id for location in run(file.to_cib(), 0).locations] == ["a"]
+
+
+def test_the_class_service_is_reported_with_its_replacements(imported):
+    _, notes = imported('<primitive id="a" class="service" type="cron"/>')
+    assert "resource a: replace service:cron with systemd:cron or lsb:cron" in notes
