@@ -54,13 +54,17 @@ def _list_instances(resource: str, size: int, planned: Sequence[GraphAction], ci
         for task in ("start", "stop", "promote", "demote")
     }
     numbered = {action.node: action.instance_id or action.resource for action in mine}
-    spare = (name for number in count() if (name := f"{resource}:{number}") not in numbered.values())
+    numbered |= {node: instance for instance, node in lists["demote"] + lists["stop"]}  # another may start after it
+    taken = {action.instance_id for action in mine}
+    spare = (name for number in count() if (name := f"{resource}:{number}") not in taken)
     roles = {
         (entry.id if entry.id != resource else numbered.get(state.name) or next(spare), state.name): role_of(entry)
         for state in cib.node_states
         for entry in state.resources
         if base_of(entry.id) == resource and role_of(entry) in (PROMOTED, UNPROMOTED)
     }
+    # The scheduler also demotes an instance whose promotion has failed, and counts it as promoted until then.
+    roles |= dict.fromkeys(lists["demote"], PROMOTED)
     has_roles = booleans.is_true(inherit_meta(cib, resource).get("promotable"))
     lists["active"] = list(roles)
     lists["promoted"] = lists["master"] = [place for place, role in roles.items() if role == PROMOTED]
