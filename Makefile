@@ -43,7 +43,7 @@ test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two co
 test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-tests setup-classic ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
+test-long: setup-local-examples ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
 
@@ -147,9 +147,15 @@ bench-classic: setup-classic ## a host crash in that pair, under hamgr and under
 	@tools/setup corosync:corosync pacemakerd:pacemaker
 	@$(BIN)/python bench/classic_pair.py $(BENCH_ARGS)
 
-.PHONY: setup-vm demo-vm
+.PHONY: setup-vm demo-vm setup-local-examples test-local-examples
 setup-vm: setup-classic
 	@tools/setup libvirtd:libvirt-daemon virsh:libvirt-clients qemu-system-x86_64:qemu-system-x86 x86_64-linux-gnu-as:binutils-x86-64-linux-gnu
 
 demo-vm: setup-vm ## the same as `make demo SET=vm`: a libvirt guest is migrated live and survives a host crash (root)
 	@$(BIN)/python -m hamgr_sandbox.classic.vm.demo $(DEMO_ARGS)
+
+setup-local-examples: setup-tests setup-vm
+	@tools/setup corosync:corosync pacemakerd:pacemaker ping:iputils-ping pg_ctlcluster:postgresql /usr/lib/ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf
+
+test-local-examples: setup-local-examples ## run the examples for libvirt, PostgreSQL, ping and systemd, and a cut-over from Pacemaker (root)
+	$(BIN)/pytest tests/e2e/local_examples $(PYTEST_ARGS)
