@@ -352,6 +352,8 @@ def test_a_promised_row_that_is_not_there_or_is_another_one_is_lost() -> None:
         (OnRecord("n1", "fenced", "promote", 0), []),
         (OnRecord("n1", "member", "demote", 0), []),
         (OnRecord("n1", "member", "start", 0), []),
+        (OnRecord("n1", "lost", "monitor", 0), []),
+        (OnRecord("n1", "lost", "monitor", 0, is_master=True), [START_TOO_SOON]),
     ],
 )
 def test_nobody_is_promoted_while_the_former_master_may_write(before: OnRecord, found: list[str]) -> None:
@@ -378,3 +380,16 @@ def test_the_proofs_of_a_fence_count_until_it_is_on_its_nodes_record(
     )
     assert has_released_all("n1", {"fence": settled}, [fence]) is counts
     assert not has_released_all("n2", {}, [fence])
+
+
+@pytest.mark.parametrize(
+    ("other", "resumed", "found"),
+    [
+        (OnRecord("n1", "member"), True, []),
+        (OnRecord("n1", "member"), False, [START_TOO_SOON]),
+        (OnRecord("n1", "lost"), True, [START_TOO_SOON]),
+        (OnRecord("n1", "member", "start", 0), True, [START_TOO_SOON]),
+    ],
+)
+def test_only_a_resumed_start_may_pass_the_probe_of_a_node_that_has_rejoined(other, resumed, found):
+    assert rules(Evidence(CRASH, kvapp.Audit(), intents=[Intent(9, "kv", "n2", (other,), resumed=resumed)])) == found

@@ -125,6 +125,7 @@ class Intent:
     node: str
     others: Sequence[OnRecord]
     task: str = "start"
+    resumed: bool = False  # a former leader began this start, and the instance was not stopped since
 
 
 @dataclass(frozen=True, slots=True)
@@ -307,6 +308,8 @@ def _intents(intents: Sequence[Intent]) -> Iterator[Finding]:
     promotion before the former master was demoted, isolated or stopped, or its node fenced."""
     for intent in intents:
         for other in intent.others:
+            if intent.resumed and other.standing != _LOST and not other.task:
+                continue  # it has rejoined since the start was first checked, and is not probed yet
             if _may_write(other) if intent.task == "promote" else not _proved_absent(other):
                 last = f"{other.task} {other.rc}" if other.task else "nothing"
                 what = f"{intent.task} of {intent.resource} on {intent.node}"

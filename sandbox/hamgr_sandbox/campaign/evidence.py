@@ -13,7 +13,8 @@ from typing import Any
 from hamgr_agents.replication.record import from_json
 
 from hamgr.api.events import Event
-from hamgr.cib.history import history_from_json
+from hamgr.cib.history import history_from_json, is_being_started, is_unprobed
+from hamgr.cib.model import ResourceHistory
 from hamgr.fencer.history import FENCES
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, Outcome
@@ -115,7 +116,9 @@ class EvidenceCollector:
                 if before is not None and on_record(node, {}, before.value) == begun:
                     continue  # it had begun before, and something else of it was written
                 if begun.task == "start":
-                    found.append(Intent(revision, resource, node, self._elsewhere(revision, resource, node)))
+                    resumed = before is not None and _is_interrupted(history_from_json(before.value))
+                    others = self._elsewhere(revision, resource, node)
+                    found.append(Intent(revision, resource, node, others, resumed=resumed))
                 elif begun.task == "promote":
                     found.append(Intent(revision, resource, node, self._beside(revision, resource), "promote"))
         return found
@@ -222,6 +225,10 @@ def on_record(node: str, state: Mapping[str, Any], history: Mapping[str, Any] | 
     last = next((op for op in ops if op.id.endswith("_last_0")), None)
     standing = str(state.get("standing", ""))
     return OnRecord(node, standing) if last is None else OnRecord(node, standing, last.operation, last.rc)
+
+
+def _is_interrupted(entry: ResourceHistory) -> bool:
+    return is_unprobed(entry) or is_being_started(entry)
 
 
 def _seconds(at: str) -> float:
