@@ -34,8 +34,8 @@ class _Unit:
         self._drop_in = _RUNTIME_UNITS / f"{name}.d" / "50-hamgr.conf"
 
     def start(self) -> Reply:
-        if (state := self._show("LoadState")) in ("not-found", "masked"):
-            return Reply(Ocf.ERR_INSTALLED, f"unit {self._name} is {state}")
+        if (state := self._show("LoadState")) != "loaded":
+            return Reply(Ocf.ERR_INSTALLED, f"systemd cannot load {self._name}: {state}")
         if self._name.endswith(".service"):  # the cluster decides about restarts
             self._drop_in.parent.mkdir(exist_ok=True)
             self._drop_in.write_text("[Service]\nRestart=no\n")
@@ -44,7 +44,8 @@ class _Unit:
         return self.monitor()
 
     def stop(self) -> Reply:
-        if self._show("LoadState") != "not-found" or self.monitor().rc == Ocf.OK:
+        # systemctl refuses to stop an inactive unit that it cannot load, and a failed stop gets the node fenced.
+        if self._show("LoadState") == "loaded" or self.monitor().rc == Ocf.OK:
             self._systemctl("stop", "--", self._name)
         if self.monitor().rc == Ocf.OK:
             return Reply(Ocf.ERR_GENERIC, f"unit {self._name} is active again after its stop")
