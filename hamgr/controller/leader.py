@@ -25,6 +25,7 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.actions import TransitionActions
 from hamgr.controller.execution.awaited import AwaitedResults
+from hamgr.controller.execution.local.notifications import find_owed_notifications
 from hamgr.controller.execution.ready import CancelMonitor, Effect, FenceNode, Ready, RunOperation
 from hamgr.controller.execution.results import OperationResults
 from hamgr.controller.execution.waiting import Waiting
@@ -301,6 +302,7 @@ class Leader:
         self._expire_overrides()  # right after it: who asks between two rounds must not hear that all is done
         for ended in self._transitions.take_ended():
             self._awaited.leave_off(ended.keys, _LEFT)
+            effects += self._notify_late(ended)
         if self._transitions.run is None and self._scheduling.is_due() and (run := self._schedule()) is not None:
             effects += self._go_on(run)
         return Ready(self._cluster_state.unwritten, tuple(effects))
@@ -435,7 +437,12 @@ class Leader:
                     self._fence_progress.join(action.node)
         if run.ended:
             self._end(run)
+            effects += [] if run.operations else self._notify_late(run)
         return effects
+
+    def _notify_late(self, run: TransitionRun) -> list[Effect]:
+        owed = find_owed_notifications(run, self._cluster_state) if run.has_notifications else ()
+        return [RunOperation(self._actions.operation(run, action)) for action in owed]
 
     def _is_held(self, action: GraphAction) -> bool:
         return action.task == "stonith" and self.held_fences.holds(action.node)

@@ -191,7 +191,7 @@ class Executor:
                 self._end_monitors(op.lane)
             lane = self._lanes.setdefault(op.lane, deque())
             for run in lane:
-                if run.op.identity == op.identity and run.op.params == op.params:
+                if run.op.identity == op.identity and run.op.params == op.params and op.task != "notify":
                     run.ops.append(op)
                     return
             for run in lane:

@@ -45,6 +45,8 @@ class Executors:
     def explain_absence(self, node: str) -> str:
         if node not in self.declared:
             return f"node {node} has no executor: set executor.agents in its hamgrd.yaml, and start hamgr-execd"
+        if node in self.present and not self.is_running(node):
+            return f"hamgr-execd on {node} has another boot id than its hamgrd (if that lasts, check boot-id-file)"
         return "" if self.is_running(node) else f"hamgr-execd is not running on {node}"
 
     def find_bans(self, cib: Cib) -> Iterator[NodeRule]:

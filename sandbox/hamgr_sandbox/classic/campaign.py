@@ -63,7 +63,7 @@ def play(pair: DatabasePair, writer: Writer, schedule: list[Step], counts: Count
                 ):  # its target is down already
                     counts["faults without a target"] += 1
                 time.sleep(step.pause_s)
-            counts["changes of node"] += repair(pair, writer) != active
+            counts["changes of node"] += repair(pair, writer, lambda: audit.findings) != active
             audit.check_rows(writer)
         except SandboxError as error:
             audit.findings["no-recovery"] = str(error)

@@ -22,6 +22,7 @@ MOUNT_POINT = f"{NODE_DIR}/database"
 _AGENTS = [f"ocf:heartbeat:{name}" for name in ("Filesystem", "IPaddr2", "mysql")]
 _SERVER_SETTINGS = f"""[mysqld]
 skip-name-resolve
+tmpdir={MOUNT_POINT}
 innodb-buffer-pool-size=32M
 innodb-log-file-size=8M
 innodb-flush-log-at-trx-commit=1
@@ -34,7 +35,7 @@ GRANT SELECT, INSERT ON demo.* TO demo;
 """
 # As on real hosts, each node keeps its package's empty database below the mount point.
 _INSTALL = f"""mariadb-install-db --no-defaults --user=mysql --datadir={MOUNT_POINT} --skip-test-db \
---skip-name-resolve --innodb-log-file-size=8M"""
+--skip-name-resolve --tmpdir={MOUNT_POINT} --innodb-log-file-size=8M"""
 _COPY_TO_DISK = f"mount --mkdir {SHARED_DISK} /run/new; cp -a {MOUNT_POINT}/. /run/new; umount /run/new"
 
 

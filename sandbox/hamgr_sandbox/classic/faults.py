@@ -10,6 +10,7 @@ from hamgr.api.requests import Move
 from hamgr.cli.leader_client import ask_through
 from hamgr_sandbox.classic.database import DatabasePair
 from hamgr_sandbox.demo.writer import Writer
+from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Direction
 from hamgr_sandbox.plane import EXECUTOR, HAMGRD
 from hamgr_sandbox.processes import ProcessId
@@ -42,7 +43,7 @@ FAULTS: Mapping[str, Fault] = {
 }
 
 
-def repair(pair: DatabasePair, writer: Writer) -> str:
+def repair(pair: DatabasePair, writer: Writer, give_up: Callable[[], object] = bool) -> str:
     """Undo all faults, and boot nodes that are off. Return the database's node once it takes writes again."""
     for node in pair.nodes:
         host = pair.sandbox.host(node)
@@ -53,6 +54,8 @@ def repair(pair: DatabasePair, writer: Writer) -> str:
     since = time.monotonic()
 
     def find_serving() -> str:
+        if give_up():
+            raise SandboxError("not awaited, because an audit has failed")
         for node in pair.nodes:
             pair.hosts[node].start()
         last = writer.acknowledged()[-1]

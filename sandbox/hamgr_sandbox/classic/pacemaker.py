@@ -40,6 +40,7 @@ def configure_pacemaker(pair: DatabasePair, totem: str = "") -> None:
         )
     dc = await_dc(pair)
     pair.run(dc, "crm_attribute -n stonith-action -v off; crm_attribute -t op_defaults -n timeout -v 120s")
+    pair.run(dc, "crm_attribute -n load-threshold -v 10000%")  # it would count the load of all nodes as its own
     pair.run(dc, "crm_attribute -t rsc_defaults -n resource-stickiness -v 100")
     pair.run(dc, f"cibadmin --replace --scope resources --xml-text {shlex.quote(_build_resources(pair))}")
 

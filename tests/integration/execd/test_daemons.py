@@ -79,8 +79,12 @@ def test_promotion_notifications_and_migration(pair):
         "env > $node.env; mv $node.env $OCF_RESKEY_CRM_meta_notify_type-$OCF_RESKEY_CRM_meta_notify_operation-$node"
     )
     (pair.home / "on-migrate_to").write_text("echo to $OCF_RESKEY_CRM_meta_migrate_target >> r.log")
+    (pair.home / "on-promote").write_text("until [ -e go ]; do sleep 0.05; done")
     clone = {"clone": "set", "of": pair.define("db"), "promotable": True, "meta": {"notify": True}}
     pair.apply(clone, pair.define("r", meta={"allow-migrate": True}))
+    wait_until(lambda: "promote n2" in pair.read("db.log"), 60)
+    assert pair.hamgr("ban", "r", "n2") == pair.hamgr("clear", "r") == 0  # aborts the transition
+    (pair.home / "go").touch()
     wait_until(lambda: pair.read("post-promote-n1"), 60)
     given = {line.removeprefix("OCF_RESKEY_CRM_meta_") for line in pair.read("post-promote-n1")}
     assert given >= {"OCF_RESOURCE_INSTANCE=db", "master_max=1", "clone_max=2", "notify=true", "timeout=20000"}

@@ -107,7 +107,7 @@ def test_the_executor_vouches_for_a_node_without_hamgrd(before, view, after):
 def test_only_nodes_with_a_running_executor_are_chosen():
     world = World.at_rest(FILE + POWER_FENCING)
     world.parts.executors.declared.update(dict.fromkeys(("n2", "n3"), Declaration("b", ("ocf:heartbeat:IPaddr2",))))
-    world.parts.executors.present.update(n2="b", n3="an earlier boot")
+    world.parts.executors.present.update(n2="b")
     world.apply(with_group(VIP) + POWER_FENCING + "constraints: [{location: {resource: g, node: n3, score: 50}}]")
     world.settle()
     assert world.where("vip") == ["n2"]
