@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from pathlib import Path
 
 import structlog
@@ -15,6 +16,7 @@ from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.policy import find_refusal
 from hamgr.execd.process import Launcher, TimedOut
 from hamgr.execd.unmount import await_release
+from hamgr.executor.metadata import Metadata
 from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.local.catalog import Catalog, NoMetadata
 from hamgr.local.protocol import Call, Reply
@@ -68,7 +70,9 @@ class Actions:
         program = self.catalog.find_program(call.agent)
         if program is None and not call.agent.startswith("systemd:"):
             return self._decline(call, Ocf.ERR_INSTALLED, f"agent {call.agent} is not installed")
-        if call.task == "start" and (problems := self._validate(call)):
+        # A probe reads the metadata too, so that a failover finds it in the cache.
+        problems = self._validate(call, program) if call.task in ("start", "monitor") and not call.interval_ms else ""
+        if problems and call.task == "start":
             return Reply(Ocf.ERR_ARGS, problems)
         if call.task in _STARTS:
             self.ledger.save(Instance(call, serves=False))
@@ -91,9 +95,10 @@ class Actions:
             rc = Ocf.ERR_GENERIC  # the scheduler would take a probe's "not installed" for "stopped"
         return Reply(rc, reason)
 
-    def _validate(self, call: Call) -> str:
+    def _validate(self, call: Call, program: Path | None) -> str:
         try:
-            return "; ".join(check_parameters(self.catalog.read_metadata(call.agent), call.params))
+            metadata = _read_metadata(self.catalog, call.agent, program.stat().st_ctime_ns if program else 0)
+            return "; ".join(check_parameters(metadata, call.params))
         except NoMetadata as error:
             log.warning("parameters_not_validated", resource=call.instance, error=str(error))
             return ""
@@ -111,6 +116,11 @@ class Actions:
         self.ledger.save(Instance(known.call if known else call, is_promoted or "clone_max" not in call.meta))
         if has_lifetime(call):
             self.addresses.hold(call)
+
+
+@lru_cache
+def _read_metadata(catalog: Catalog, agent: str, _changed_at: int) -> Metadata:
+    return catalog.read_metadata(agent)
 
 
 def _mask_secrets(text: str, call: Call) -> str:
