@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import suppress
 from dataclasses import asdict
 from datetime import datetime
 from functools import partial
@@ -37,6 +38,7 @@ from hamgr.kube.pods import is_parked, is_ready, node_of
 
 _RECOVERY_S = 300.0
 _BLIP_S = 4.0
+_HANDOVER_S = 20.0
 _TAINT = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
 
 
@@ -92,6 +94,18 @@ def _let_hamgr_measure(stage: DemoCluster) -> None:
         stage.order("move", "database", there, "--once", "--wait")
 
 
+def _await_handover(stage: DemoCluster) -> None:
+    """The leader moves to the idle node ten seconds after a failover. A crash at that moment is noticed later."""
+
+    def is_settled() -> bool:
+        busy = {node_of(pod) for pod in stage.pods() if not is_parked(pod)}
+        return stage.is_led_from_elsewhere() and stage.leader() not in busy
+
+    with suppress(NotInTime):  # the figure shows it then
+        stage.wait(is_settled, _HANDOVER_S, "the leader to move to the idle node")
+    time.sleep(2)
+
+
 def _play_profiles(stage: DemoCluster, system: str, options: argparse.Namespace, display: Display) -> Iterator[Run]:
     strike, first_rows = _crash_and_taint if system == "taint" else _crash, count(1, 100_000)
     crash = Act("crash", "crash", "{where} crashes", 0.0, strike, mend=_restart, at_rest=True)
@@ -105,6 +119,8 @@ def _play_profiles(stage: DemoCluster, system: str, options: argparse.Namespace,
         acts = [crash, blip] if system == "single" and profile == len(PROFILES) - 1 else [crash]
         for act in (each for each in acts for _ in range(options.runs)):
             stage.wait(lambda: stage.quiet() and any(map(is_ready, stage.pods())), _RECOVERY_S, stage.calm)
+            if system == "pair":
+                _await_handover(stage)
             before = uid_of(stage.active_pod())
             result = play(stage, act, next(first_rows), display, options.cap if system == "plain" else _RECOVERY_S)
             if result.back:
