@@ -51,6 +51,8 @@ def _read_metadata(name: str) -> dict[str, Metadata]:
             raise CommandError(str(error), Exit.NO_OBJECT) from None
     registry = Registry()
     if name and name not in registry.names():
+        if full := [each for each in Catalog().list_names() if each.lower().endswith(f":{name.lower()}")]:
+            raise CommandError(f"there is no agent '{name}': did you mean {' or '.join(full)}?", Exit.NO_OBJECT)
         raise CommandError(unknown("agent", name, registry.names()), Exit.NO_OBJECT)
     return {each: registry.get(each).metadata for each in ([name] if name else registry.names())}
 
@@ -64,7 +66,7 @@ def _described(name: str, metadata: Metadata) -> Iterator[str]:
     for parameter in metadata.parameters:
         yield f"  {parameter.name} ({_kind(parameter)})"
         yield from (f"    {line}" for line in parameter.description.strip().splitlines())
-    yield "Actions:"
+    yield "Actions (advice; only the cluster file's operations apply):" if is_local_name(name) else "Actions:"
     for action in metadata.actions:
         every = f", every {action.interval_s:g} s" if action.interval_s else ""
         role = f" as {action.role}" if action.role else ""

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
 from hamgr.api.exits import Exit
+from hamgr.cib.booleans import is_true
 from hamgr.cib.local_agents import is_local
+from hamgr.cib.roles import PROMOTED
 from hamgr.cli.cluster_file import problems_in
 from hamgr.cli.exits import CommandError
 from hamgr.cluster.local_proofs import find_unprovable
-from hamgr.cluster.tree import flatten, list_ancestry, primitives
+from hamgr.cluster.tree import flatten, inherit_meta, list_ancestry, primitives
 from hamgr.clusterfile.agents import name_of
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.local.catalog import Catalog, NoMetadata
-from hamgr.local.validation import check_parameters
+from hamgr.local.validation import check_operations, check_parameters
+
+_ADD_MONITOR = "add `operations: {monitor: {}}`"
 
 
 def check_proofs(cluster_file: ClusterFile, file: Path) -> None:
@@ -30,18 +35,22 @@ def check_local_parameters(cluster_file: ClusterFile, file: Path) -> list[str]:
     for primitive in (each for each in primitives(cib) if is_local(each.agent)):
         inherited = (nvset for each in list_ancestry(cib, primitive.id)[1:] for nvset in getattr(each, "params", ()))
         try:
-            found = check_parameters(read_metadata(name_of(primitive.agent)), flatten((*primitive.params, *inherited)))
+            metadata = read_metadata(name_of(primitive.agent))
+            found = list(check_parameters(metadata, flatten((*primitive.params, *inherited))))
+            found += check_operations(metadata, (op.name for op in primitive.ops))
             problems += [f"resource {primitive.id}: {problem}" for problem in found]
         except NoMetadata as error:
-            notes.append(f"resource {primitive.id}: {error}; its node checks the parameters at the start")
+            notes.append(f"resource {primitive.id}: its parameters are not checked before the start: {error}")
     if problems:
         raise CommandError(problems_in(file, problems), Exit.CONFIG)
     return notes
 
 
-def list_unmonitored(cluster_file: ClusterFile) -> list[str]:
-    return [
-        f"resource {each.id} has no monitor, so its failure would go unnoticed: add `operations: {{monitor: {{}}}}`"
-        for each in primitives(cluster_file.to_live_cib())
-        if is_local(each.agent) and not any(op.interval_ms for op in each.ops)
-    ]
+def list_unmonitored(cluster_file: ClusterFile) -> Iterator[str]:
+    cib = cluster_file.to_live_cib()
+    for each in (each for each in primitives(cib) if is_local(each.agent)):
+        roles = {op.attributes.get("role") for op in each.ops if op.name == "monitor" and op.interval_ms}
+        if not roles:
+            yield f"resource {each.id} has no monitor, so its failure would go unnoticed: {_ADD_MONITOR}"
+        if is_true(inherit_meta(cib, each.id).get("promotable")) and roles.isdisjoint((PROMOTED, "Master")):
+            yield f"resource {each.id} is not monitored while promoted: add a monitor with `role: Promoted`"

@@ -82,6 +82,10 @@ def _check_levels(file: ClusterFile, cib: Cib, primitive: Primitive) -> str:
     config, _ = fencing_config(file.fencing, nodes)
     for node in nodes if needs_node_off(primitive) else ():
         if not any(map(_can_prove_off, levels := config.levels_for(node))):
+            if any(LEVELS[each.level].switches_off for each in levels):
+                return (
+                    f"no fence device covers node {node}: add one to fencing.devices, or add level watchdog or manual"
+                )
             option = f", or set {MAX_OVERLAP}" if name_of(primitive.agent) == ADDRESS_AGENT else ""
             return (
                 f"fencing level {levels[0].level} does not remove its address or stop its processes on {node}: "

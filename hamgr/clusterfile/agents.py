@@ -100,7 +100,11 @@ def why_not_run(agents: Agents, agent: model.Agent) -> str:
     if ":" not in name or (is_local_name(name) and name != "ocf:pacemaker:remote"):
         return ""
     instead = able(agents, lambda can: agent.type in can.replaces)
-    advice = f"its counterpart is the agent {instead}" if instead else "write an agent, or run it as a pod"
+    advice = (
+        f"its counterpart is the agent {instead}"
+        if instead
+        else "use ocf:PROVIDER:TYPE, systemd:UNIT, lsb:NAME or a pod"
+    )
     return f"hamgr cannot run {name}; {advice} (docs/migration.md)"
 
 

@@ -117,7 +117,7 @@ class PrimitiveEntry(Section):
         agent = agent.removeprefix("ocf:hamgr:")  # as `hamgr status` and `hamgr simulate` write it
         if ":" in agent:
             if not _QUALIFIED_AGENT.match(agent):
-                raise wrong(f"'{agent}': write NAME, ocf:PROVIDER:NAME or stonith:NAME")
+                raise wrong(f"'{agent}': write NAME, ocf:PROVIDER:NAME, systemd:UNIT, lsb:NAME or stonith:NAME")
             return agent
         agents = known_things(info).agents
         if agents is not None and agent not in agents:

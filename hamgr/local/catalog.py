@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 from dataclasses import dataclass, field
+from difflib import get_close_matches
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
@@ -48,7 +49,8 @@ class Catalog:
             return Metadata(name, "", text, "", (), _PLAIN_ACTIONS, footprint=get_footprint(name))
         program = self.find_program(name)
         if program is None:
-            raise NoMetadata(f"agent {name} is not installed in {self.ocf_root}")
+            similar = (f"; did you mean {each}?" for each in get_close_matches(name, self.list_names(), 1, 0.9))
+            raise NoMetadata(f"agent {name} is not installed in {self.ocf_root}{next(similar, '')}")
         env = {
             "PATH": SYSTEM_PATH,
             "LC_ALL": "C",

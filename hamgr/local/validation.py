@@ -1,15 +1,16 @@
-"""Checks parameters against an OCF agent's metadata."""
+"""Checks parameters and operations against an OCF agent's metadata."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from hamgr.cib.booleans import FALSE, TRUE
 from hamgr.cib.local_agents import MAX_OVERLAP
 from hamgr.clusterfile.options import instead
 from hamgr.executor.metadata import Metadata, Parameter
 
+_STANDARD_ACTIONS = {"start", "stop", "monitor", "status", "reload", "promote", "demote", "notify"}
 _UNDECLARED = frozenset({MAX_OVERLAP, "OCF_CHECK_LEVEL", "trace_ra", "trace_dir", "trace_file"})
 
 
@@ -24,6 +25,13 @@ def check_parameters(metadata: Metadata, params: Mapping[str, str]) -> Iterator[
                 yield f"agent {metadata.name} needs the parameter '{name}'"
         elif expected := _describe_mismatch(parameter, params[name]):
             yield f"parameter '{name}' of {metadata.name} must be {expected}"
+
+
+def check_operations(metadata: Metadata, names: Iterable[str]) -> Iterator[str]:
+    """Yield a sentence for each operation that neither the agent nor the OCF standard knows."""
+    known = _STANDARD_ACTIONS | {action.name for action in metadata.actions}
+    for name in sorted(set(names) - known):
+        yield f"agent {metadata.name} has no action '{name}'{instead(name, sorted(known))}"
 
 
 def _describe_mismatch(parameter: Parameter, value: str) -> str:

@@ -33,7 +33,7 @@ def with_group(*members):
     ("text", "complaint"),
     [
         (with_group(VIP), "level volume does not remove"),
-        (with_group("{id: unit, agent: 'systemd:a'}") + "fencing: {levels: [node]}", "with a device"),
+        (with_group("{id: unit, agent: 'systemd:a'}") + "fencing: {levels: [node]}", "no fence device covers node n1"),
         (with_group(VIP) + "fencing: {levels: [manual], topology: [{node: n2, levels: [volume]}]}", "on n2"),
         (with_group(VIP) + POWER_FENCING + "options: {stonith-enabled: false}", "enable fencing"),
         (with_group(VIP) + POWER_FENCING + "defaults: {resources: {requires: quorum}}", "requires: quorum"),

@@ -1,0 +1,34 @@
+"""`hamgr verify` and `hamgr agents` on mistakes in local resources."""
+
+import pytest
+from fixtures.scripted_ocf import AGENT, install_agent
+
+from hamgr.cli.main import main
+
+RESOURCE = f"{{id: a, agent: '{AGENT}', params: {{dir: /}}, operations: {{monitor: {{interval: 2s}}}}}}"
+
+
+@pytest.fixture(autouse=True)
+def installed(tmp_path, monkeypatch):
+    install_agent(tmp_path)
+    monkeypatch.setenv("OCF_ROOT", str(tmp_path))
+
+
+@pytest.mark.parametrize(
+    ("resource", "code", "text"),
+    [
+        (RESOURCE.replace("monitor", "moniter"), 78, "has no action 'moniter'"),
+        (RESOURCE.replace("Scripted", "scripted"), 0, f"did you mean {AGENT}?"),
+        (f"{{clone: c, promotable: true, of: {RESOURCE}}}", 0, "not monitored while promoted"),
+    ],
+)
+def test_verify_names_the_mistake(tmp_path, capsys, resource, code, text):
+    file = tmp_path / "cluster.yaml"
+    file.write_text(f"cluster: c\nnodes: [n1, n2]\nfencing: {{levels: [manual]}}\nresources: [{resource}]\n")
+    assert main(["verify", "--ask-agents", str(file)]) == code
+    assert text in capsys.readouterr().err
+
+
+def test_agents_suggests_the_full_name(capsys):
+    assert main(["agents", "scripted"]) != 0
+    assert f"did you mean {AGENT}?" in capsys.readouterr().err
