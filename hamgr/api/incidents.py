@@ -222,6 +222,11 @@ def _decision(event: Event) -> Decision:
     return {"resource": event.resource, "node": event.node, **event.data}
 
 
+def _list_names(decisions: Iterable[Decision]) -> set[str]:
+    """Return the names that operations may have. Those of an anonymous clone lack the instance's number."""
+    return {name for decision in decisions for name in (decision["resource"], decision["resource"].partition(":")[0])}
+
+
 def stops(decision: Decision) -> bool:
     """Whether something that runs is stopped or demoted by it, for a while at least."""
     return not (decision.get("device") or decision.get("blocked")) and decision.get("action") in _INTERRUPTS
@@ -326,7 +331,7 @@ def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | No
     if not interrupted and not ailing:
         return None
     copies = any(decision.get("copies") for decision in interrupted)
-    parts = {decision["resource"] for decision in (interrupted if copies else decisions)} | ailing
+    parts = _list_names(interrupted if copies else decisions) | ailing
     known = _since(story, interrupted, parts)
     if not known and all(decision["action"] == "demote" for decision in interrupted):
         return None  # it has refused, or was not asked yet
@@ -337,7 +342,7 @@ def _outage(story: _Story, whole: str, decisions: list[Decision]) -> Outage | No
     last = [one for one in {one["resource"]: one for one in decisions}.values() if latest[one["resource"]].get("dest")]
     if copies:
         wanted = {decision["resource"] for decision in last if ends_promoted(decision)}
-        until = _promoted_at(story, since, {decision["resource"] for decision in decisions})
+        until = _promoted_at(story, since, _list_names(decisions))
     else:
         wanted = {decision["resource"] for decision in last if decision.get("dest")} if interrupted else ailing
         until = _until(story, since, wanted)
@@ -398,14 +403,20 @@ def _until(story: _Story, since: float, wanted: set[str]) -> float | None:
 
 def _promoted_at(story: _Story, since: float, instances: set[str]) -> float | None:
     """Since when one of a clone's instances is promoted again; None: none is."""
-    promoted, until = next((one.event.resource for one in story.ailing if one.event.resource in instances), ""), None
+    promoted, until = next((one.event for one in story.ailing if one.event.resource in instances), None), None
     for noted, serves in _turns(story, since, instances):
-        is_back = noted.event.code == "recovered" and noted.event.resource == promoted
-        if serves and (noted.task == "promote" or is_back):
-            promoted, until = noted.event.resource, noted.at
-        elif not serves and noted.event.resource == promoted:
+        is_promoted = promoted is not None and _is_same_instance(promoted, noted.event)
+        if serves and (noted.task == "promote" or (is_promoted and noted.event.code == "recovered")):
+            promoted, until = noted.event, noted.at
+        elif not serves and is_promoted:
             until = None
     return until
+
+
+def _is_same_instance(operation: Event, other: Event) -> bool:
+    if ":" in operation.resource:
+        return other.resource == operation.resource
+    return (other.resource.partition(":")[0], other.node) == (operation.resource, operation.node)
 
 
 def _turns(story: _Story, since: float, parts: set[str]) -> Iterator[tuple[_Noted, bool]]:
@@ -455,7 +466,11 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, "application", event.text)
             case "refused" | "waiting":
                 yield _Happened(at, event.code, event.text)
-            case "fencing_held" | "node_awaited" | "isolated" | "not_isolated":
+            case "node_awaited":
+                yield _Happened(at, "noticed", event.text)
+            case "isolated":
+                yield _Happened(at, "proved", event.text)
+            case "fencing_held" | "not_isolated":
                 yield _Happened(at, "fence", event.text)
             case "transition_ended" if noted is ends[-1]:
                 yield _Happened(at, "ended", event.text)
@@ -509,13 +524,14 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
     unproved = dict.fromkeys(fence.target for fence in story.fences if fence.target not in proved)
     if not outages and not story.fences:
         return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
-    if unproved:
+    sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
+    isolated = {noted.event.node for noted in story.of("isolated")}
+    if unproved and not (isolated >= unproved.keys() and all(one.resource in sets and one.until for one in outages)):
         text = f"Not known yet: {' and '.join(unproved)} is not confirmed to have stopped writing."
         return (
             f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
             False,
         )
-    sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
     of_sets, is_certain = _data_of_sets(story, sets, outages)
     for fence in proved.values():
         if fence.level == "manual" and is_certain:
@@ -535,7 +551,7 @@ def _data_of_sets(story: _Story, sets: set[str], outages: Sequence[Outage]) -> t
     """As `_data`, where promoted instances were interrupted: by what the agents have said of their promotions."""
     if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
         return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
-    instances = {decision["resource"] for decision in story.decisions if decision.get("whole") in sets}
+    instances = _list_names(decision for decision in story.decisions if decision.get("whole") in sets)
     done = (noted for noted in story.of("operation") if noted.task == "promote" and noted.event.level == "info")
     promotions = [noted.event for noted in done if noted.event.resource in instances]
     if doubts := [event.text for event in promotions if not event.data.get("has_all")]:

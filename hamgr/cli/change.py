@@ -105,7 +105,8 @@ def check_file(change: Change) -> ClusterFile:
     check_disks(cluster_file, Path(change.name))
     if unrunnable := find_unrunnable(cluster_file):
         raise CommandError(problems_in(Path(change.name), unrunnable), Exit.CONFIG)
-    check_local_parameters(cluster_file, Path(change.name))
+    for note in check_local_parameters(cluster_file, Path(change.name)):
+        click.echo(note, err=True)
     return cluster_file
 
 

@@ -14,7 +14,7 @@ from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.pod_specs import claims_written, pod_spec
 from hamgr.cluster.tree import attributes_of, primitives
-from hamgr.doctor.facts import Facts
+from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.fencer import obstacles
 from hamgr.fencer.levels import manual
 from hamgr.fencer.levels import volume as volume_level
@@ -49,7 +49,7 @@ def check_rights(facts: Facts) -> Iterator[Finding]:
         yield Finding(RIGHTS_MISSING, text, CRITICAL)
 
 
-def check_etcd(facts: Facts) -> Iterator[Finding]:
+def check_etcd(facts: Facts | DaemonFacts) -> Iterator[Finding]:
     if facts.etcd_endpoints < _QUORUM_OF:
         text = (
             f"hamgrd knows {facts.etcd_endpoints} etcd endpoint(s), and nothing fails over while etcd is down. Run "
@@ -58,7 +58,7 @@ def check_etcd(facts: Facts) -> Iterator[Finding]:
         yield Finding("etcd-few-members", text)
 
 
-def check_heartbeats(facts: Facts) -> Iterator[Finding]:
+def check_heartbeats(facts: Facts | DaemonFacts) -> Iterator[Finding]:
     if facts.unheard:
         text = (
             f"the leader gets no heartbeats from {some_of(sorted(facts.unheard))}, so a crash there is detected only "
@@ -67,7 +67,7 @@ def check_heartbeats(facts: Facts) -> Iterator[Finding]:
         yield Finding("heartbeats-blocked", text)
 
 
-def check_members(facts: Facts) -> Iterator[Finding]:
+def check_members(facts: Facts | DaemonFacts) -> Iterator[Finding]:
     if len(facts.members) <= 1:
         text = "only one node runs hamgrd, so no leader is left if that node dies. Run hamgrd on three nodes or more"
         yield Finding("single-hamgrd", text, CRITICAL)
@@ -187,3 +187,4 @@ CHECKS = (
     Check("Service selectors", check_selectors),
     Check("load balancers", check_load_balancers),
 )
+CHECKS_WITHOUT_KUBERNETES = {"etcd": check_etcd, "daemons": check_members, "heartbeats": check_heartbeats}

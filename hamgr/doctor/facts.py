@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import NamedTuple
 
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cluster.footprint import holdings_of
@@ -61,6 +62,14 @@ def _find_attachers(kube: Kube) -> dict[str, frozenset[str]]:
                 owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
                 nodes[f"kube-system/{owner['name']}"] |= {node_of(pod)}
     return dict(nodes)
+
+
+class DaemonFacts(NamedTuple):
+    """The fields of `Facts` that need no Kubernetes."""
+
+    members: Collection[str]
+    unheard: Collection[str]
+    etcd_endpoints: int
 
 
 @dataclass(frozen=True)

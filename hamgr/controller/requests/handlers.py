@@ -354,7 +354,7 @@ class RequestHandlers:
     def _check_file(self, order: api.CheckDisks | api.Diagnose, by: str) -> Inquiry:
         """Compare a cluster file with the objects in Kubernetes. Nothing is changed."""
         kube, diagnose, applied = self._kube, self._diagnose, self._cluster.file
-        if kube is None or diagnose is None:
+        if diagnose is None or (kube is None and isinstance(order, api.CheckDisks)):
             raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
         records = self._cluster_state.records
         inventory = self._observations.take_inventory(records.memberships)
@@ -370,6 +370,7 @@ class RequestHandlers:
             diagnosis = diagnose(file)
             if isinstance(order, api.Diagnose):
                 return diagnosis
+            assert kube is not None
             disks = look(kube, cib, file.agents)
             unusable = [found.text for found in diagnosis.findings if found.code == VOLUME_UNUSABLE]
             others = [found.text for found in diagnosis.findings if found.code != VOLUME_UNUSABLE]

@@ -24,8 +24,8 @@ from hamgr.controller.disks.inquiry import read_workloads
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.execution.start_checks import CHECK_START
 from hamgr.controller.parts import Parts
-from hamgr.doctor.checks import CHECKS, RIGHTS_MISSING
-from hamgr.doctor.facts import Facts, Survey, take_survey
+from hamgr.doctor.checks import CHECKS, CHECKS_WITHOUT_KUBERNETES, RIGHTS_MISSING
+from hamgr.doctor.facts import DaemonFacts, Facts, Survey, take_survey
 from hamgr.executor.agent import GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op
@@ -65,7 +65,9 @@ class Checkup:
     def diagnose(self, file: ClusterFile) -> Diagnosis:
         """Run all checks on fresh facts. Raises KubeError."""
         cib, kube = file.to_live_cib(), self._deps.executor_deps.kube
-        assert kube is not None
+        if kube is None:
+            daemons, checks = self._collect_daemon_facts(), CHECKS_WITHOUT_KUBERNETES.items()
+            return Diagnosis(tuple(CheckResult(name, tuple(check(daemons))) for name, check in checks))
         survey = self._take_survey(cib)
         facts = self._collect_facts(file, cib, {} if survey.missing_rights else read_workloads(kube, cib), survey)
         results = [CheckResult(check.name, tuple(check.run(facts))) for check in CHECKS]
@@ -90,11 +92,14 @@ class Checkup:
         return Survey() if kube is None or cache is None else take_survey(kube, cache, cib)
 
     def _collect_facts(self, file: ClusterFile, cib: Cib, workloads: Mapping[Source, Obj], survey: Survey) -> Facts:
+        assert self._deps.cache is not None
+        return Facts(file, cib, self._deps.cache, workloads, survey, *self._collect_daemon_facts())
+
+    def _collect_daemon_facts(self) -> DaemonFacts:
         deps, members = self._deps, tuple(self._parts.observations.members)
-        assert deps.cache is not None
         others = (node for node in members if node != self._parts.settings.node)
         unheard = [node for node in others if deps.notice and deps.notice.was_never_heard(node)]
-        return Facts(file, cib, deps.cache, workloads, survey, members, unheard, len(deps.store.config.endpoints))
+        return DaemonFacts(members, unheard, len(deps.store.config.endpoints))
 
     def _check_starts(self, facts: Facts) -> Iterator[Finding]:
         """Have each agent create its pod in a dry run, as its monitor does for the status."""

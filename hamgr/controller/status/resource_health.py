@@ -195,7 +195,7 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
             then = f"no instance would be promoted; `hamgr why {top.id}` shows what prevents it"
         else:
             then = f"it would run nowhere; {nowhere(root.id, account, (), bans, without=node)}"
-        text = f"{_named(top, here)} could not fail over: without {node} {then}"
+        text = f"{_named(top, here)} has no node to fail over to: without {node} {then}"
         yield Finding("no-failover", text, resource=top.id, node=node)
 
 

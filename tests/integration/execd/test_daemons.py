@@ -176,3 +176,13 @@ def test_nothing_starts_while_a_node_refuses_the_probes_parameters(pair, capsys)
     restart_executor(original)
     wait_until(lambda: "monitor n2" in pair.read("r.log") and pair.hamgr("wait") == 0, 90)
     assert pair.list_changes() == []
+
+
+def test_doctor_and_debug_work_without_kubernetes(pair, capfd):
+    pair.apply(pair.define("r", operations={"monitor": {"interval": "1h"}}))
+    assert pair.hamgr("wait") == 0
+    (pair.home / "on-monitor").write_text("echo a fresh result")
+    assert pair.hamgr("debug", "monitor", "r") == 0
+    assert "a fresh result" in capfd.readouterr().out
+    pair.hamgr("doctor")
+    assert "ok    daemons" in capfd.readouterr().out

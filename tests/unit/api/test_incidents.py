@@ -488,3 +488,19 @@ def test_what_is_taken_out_of_the_file_right_after_its_failover_is_not_down_for_
     log.start(21, "mariadb", "mariadb", "n3", task="stop")
     log.ended(22)
     assert [(one.ordered, one.over) for one in incidents(log.events, [fence(11.02)])] == [(False, True), (True, True)]
+
+
+def test_the_promotion_of_an_anonymous_clone_ends_its_outage():
+    log = a_master_is_lost(Log())
+    promoted(log, 14, "db", "n2", "")
+    log.start(15, "db", "Stateful", "n3", task="stop")
+    (one,) = incidents(log.events, [fence(11)])
+    assert (one.over, one.outages[0].took_s, one.data_certain) == (True, 5.0, False)
+
+
+def test_a_replication_proof_answers_for_the_data_while_the_fence_runs():
+    log = a_master_is_lost(Log())
+    log.add(12, "isolated", "db:0 on n1 can acknowledge no more writes", node="n1", resource="db:0")
+    promoted(log, 14, "db:1", "n2", "why", has_all=True)
+    (one,) = incidents(log.events, [fence(11, "pending")])
+    assert (one.over, one.data) == (False, "No acknowledged write was lost: why.")

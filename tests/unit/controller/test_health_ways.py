@@ -446,7 +446,7 @@ def test_what_runs_and_could_not_fail_over_is_a_warning(
     world.settle()
     (finding,) = Desk(world).look_ahead().findings
     assert (finding.code, finding.severity, finding.resource, finding.node) == ("no-failover", WARNING, "db", "n2")
-    assert finding.text.startswith("db could not fail over: without n2 it would run nowhere; n1, n3: ")
+    assert finding.text.startswith("db has no node to fail over to: without n2 it would run nowhere; n1, n3: ")
     assert why in finding.text
     assert advice in finding.text
 
@@ -459,7 +459,9 @@ def test_a_group_that_could_not_fail_over_is_one_warning_that_tells_of_the_membe
     world.settle()
     (finding,) = Desk(world).look_ahead().findings
     assert finding.resource == "all"
-    assert finding.text.startswith("all (db, clients) could not fail over: without n2 it would run nowhere; n1, ")
+    assert finding.text.startswith(
+        "all (db, clients) has no node to fail over to: without n2 it would run nowhere; n1, "
+    )
     assert finding.text.endswith("(`hamgr clear db`)")
 
 

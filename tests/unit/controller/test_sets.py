@@ -693,7 +693,9 @@ def test_a_set_with_one_node_left_could_not_fail_over(first: str, second: str, l
     assert findings_of(world) == []
     world.cluster_state.set_overrides(world.cluster_state.overrides.ban("set", second))
     why = f"{first}, {second}: it was moved or banned from there (`hamgr clear set`)"
-    assert findings_of(world) == [f"set (disk, db) could not fail over: without {last} it would run nowhere; {why}"]
+    assert findings_of(world) == [
+        f"set (disk, db) has no node to fail over to: without {last} it would run nowhere; {why}"
+    ]
 
 
 def test_a_master_whose_disk_would_be_brought_up_beside_a_replica_could_fail_over() -> None:

@@ -52,7 +52,8 @@ class LocalAgent(Agent):
             dict(ctx.params),
             meta,
         )
-        sent = self._calls.find_monitor(ctx.node, call) if ctx.interval_ms else None
+        may_reuse = ctx.interval_ms and not TRACING.is_heard  # `hamgr debug` needs a new result
+        sent = self._calls.find_monitor(ctx.node, call) if may_reuse else None
         sent = sent or self._calls.send(ctx.node, call, ctx.cancelled)
         try:
             reply = self._await_reply(sent, ctx)

@@ -240,7 +240,7 @@ def test_no_set_begins_whose_binary_log_leaves_databases_out(databases: Database
     (master,) = made.databases
     master.kill()
     master.start("--binlog-ignore-db=app")
-    with pytest.raises(Refused, match="take binlog_ignore_db = app out of"):
+    with pytest.raises(Refused, match="remove binlog_ignore_db = app from"):
         made.promote(0)
     with pytest.raises(pymysql.MySQLError, match="read-only"):
         pymysql.connect(host="127.0.0.1", port=master.port, user="app", password="app").query(INSERTS[0])

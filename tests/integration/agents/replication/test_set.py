@@ -57,7 +57,7 @@ def test_a_replica_that_somebody_has_given_a_filter_is_not_promoted(databases: D
     written(made, 0)
     state = made.tend(1)
     assert isinstance(state, State)
-    assert (state.broken, "by replicate_wild_ignore_table" in state.told) == (True, True)
+    assert (state.broken, "because of replicate_wild_ignore_table" in state.told) == (True, True)
     assert not made.look(1).acknowledges
     made.databases[1].sql("STOP SLAVE", "SET GLOBAL replicate_wild_ignore_table = ''", "START SLAVE")
     assert "it had a replication filter" in str(made.tend(1))
