@@ -16,6 +16,7 @@ from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.policy import find_refusal
 from hamgr.execd.process import Launcher, TimedOut
 from hamgr.execd.unmount import await_release
+from hamgr.executor.agent import CHECK_START
 from hamgr.executor.metadata import Metadata
 from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.local.catalog import Catalog, NoMetadata
@@ -23,7 +24,7 @@ from hamgr.local.protocol import Call, Reply
 from hamgr.local.validation import check_parameters
 from hamgr.masking import MASK, is_secret_name
 
-_BASIC_TASKS = ("start", "stop", "monitor")
+_BASIC_TASKS = ("start", "stop", "monitor", CHECK_START)
 _OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from")
 _STARTS = ("start", "migrate_from")
 _REASON_LENGTH, _OUTPUT_LENGTH = 300, 4000
@@ -71,9 +72,11 @@ class Actions:
         if program is None and not call.agent.startswith("systemd:"):
             return self._decline(call, Ocf.ERR_INSTALLED, f"agent {call.agent} is not installed")
         # A probe reads the metadata too, so that a failover finds it in the cache.
-        problems = self._validate(call, program) if call.task in ("start", "monitor") and not call.interval_ms else ""
-        if problems and call.task == "start":
+        is_validated = call.task in ("start", "monitor", CHECK_START) and not call.interval_ms
+        if is_validated and (problems := self._validate(call, program)) and call.task != "monitor":
             return Reply(Ocf.ERR_ARGS, problems)
+        if call.task == CHECK_START:
+            return Reply(Ocf.OK)
         if call.task in _STARTS:
             self.ledger.save(Instance(call, serves=False))
         if call.task == "stop":

@@ -11,7 +11,7 @@ from hamgr.api.status import Finding
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
-from hamgr.executor.agent import GLOBALLY_UNIQUE
+from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import CHECK_SWITCHOVER
@@ -20,7 +20,6 @@ from hamgr.planner.result import Plan
 from hamgr.planner.snapshot import Activity
 from hamgr.scheduler.transition import GraphAction
 
-CHECK_START = "check-start"
 _TASKS = {"start": CHECK_START, "demote": CHECK_SWITCHOVER}
 _TIMEOUT_MS = 7_500
 _VALID_S = 5.0  # after that, a start that passed is forgotten and one that failed is checked again

@@ -22,11 +22,10 @@ from hamgr.controller.apart import Submit
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.inquiry import read_workloads
 from hamgr.controller.disks.workloads import Workloads
-from hamgr.controller.execution.start_checks import CHECK_START
 from hamgr.controller.parts import Parts
 from hamgr.doctor.checks import CHECKS, CHECKS_WITHOUT_KUBERNETES, RIGHTS_MISSING
 from hamgr.doctor.facts import DaemonFacts, Facts, Survey, take_survey
-from hamgr.executor.agent import GLOBALLY_UNIQUE, PREVIEW
+from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op
 from hamgr.kube.errors import KubeError

@@ -186,3 +186,14 @@ def test_doctor_and_debug_work_without_kubernetes(pair, capfd):
     assert "a fresh result" in capfd.readouterr().out
     pair.hamgr("doctor")
     assert "ok    daemons" in capfd.readouterr().out
+
+
+def test_a_resource_keeps_running_while_its_node_would_refuse_the_new_parameters(pair, capfd):
+    pair.apply(pair.define("r"))
+    wait_until(lambda: pair.list_changes() == ["start n1"], 60)
+    assert pair.hamgr("wait") == 0
+    pair.apply(pair.define("r", params={"dir": str(pair.home), "port": "http"}))
+    wait_until(lambda: pair.hamgr("status") >= 0 and "r cannot start on n1" in capfd.readouterr().out, 60)
+    assert pair.list_changes() == ["start n1"]
+    pair.apply(pair.define("r", params={"dir": str(pair.home), "port": "80"}))
+    wait_until(lambda: pair.list_changes() == ["start n1", "stop n1", "start n1"], 60, pair.list_changes)

@@ -40,7 +40,7 @@ class LocalAgent(Agent):
             return self._answer_without_executor(action, ctx)
         self._require_executor(ctx)
         meta = {name.removeprefix(PREFIX): value for name, value in ctx.meta.items() if name.startswith(PREFIX)}
-        boot_id, timeout_ms = self._executors.get_boot_id(ctx.node), int(meta["timeout"])
+        boot_id, timeout_ms = self._executors.get_boot_id(ctx.node), int(meta.get("timeout") or ctx.left_s() * 1000)
         call = Call(
             self._calls.token,
             boot_id,

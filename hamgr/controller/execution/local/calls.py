@@ -7,6 +7,7 @@ import uuid
 from collections.abc import Callable, Collection
 from dataclasses import asdict, dataclass, field
 
+from hamgr.executor.agent import CHECK_START
 from hamgr.local.protocol import CALLS, DECLARED, REPLIES, Call, Reply, parse
 from hamgr.store.errors import StoreUnavailable
 from hamgr.store.leadership import Leadership
@@ -105,9 +106,10 @@ class Calls:
 
 
 def _replaces(new: Sent, old: Sent) -> bool:
-    """A monitor's last result is outdated by any action but a notification, and by a new definition of the monitor."""
+    """A monitor's last result is outdated by any action but a notification or check, and by a new definition."""
     if (new.node, new.call.instance) != (old.node, old.call.instance):
         return False
     if not old.is_wanted:
         return True
-    return old.call.interval_ms > 0 and new.call.task != "notify" and new.call.interval_ms in (0, old.call.interval_ms)
+    outdates = new.call.task not in ("notify", CHECK_START)
+    return old.call.interval_ms > 0 and outdates and new.call.interval_ms in (0, old.call.interval_ms)
