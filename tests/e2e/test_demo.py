@@ -80,7 +80,7 @@ def test_an_ordinary_user_gets_the_table_and_the_reason_for_what_is_left_out(hom
     assert done.returncode == 0, done.stdout + done.stderr
     rows = [line.split() for line in done.stdout.splitlines()]
     (killed,) = [row for row in rows if row[:2] == ["container", "killed"] and "no" in row]
-    acked, found, twice = killed[-8:-5]  # before: no second writer, and two times with their unit
+    acked, found, twice = killed[-4:-1]  # the last column is the second writer
     assert int(acked) > 20
     assert (found, twice) == (acked, "0")
     assert any(row[:8] == ["host", "cut", "off,", "still", "writing", "left", "out", "9"] for row in rows)

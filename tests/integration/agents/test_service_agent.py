@@ -345,5 +345,5 @@ def test_a_pod_that_is_not_ready_is_its_own_agents_matter(world: ScriptedCluster
     assert AGENT.perform("start", context("ip", "n1", **PARAMS)).rc is Ocf.OK
     world.script.unready.add("db-n1")
     world.nudge()
-    wait_until(lambda: "clients cannot reach it" in AGENT.perform("monitor", context("ip", "n1", **PARAMS)).reason)
+    wait_until(lambda: "clients wait" in AGENT.perform("monitor", context("ip", "n1", **PARAMS)).reason)
     assert AGENT.perform("monitor", context("ip", "n1", **PARAMS)).rc is Ocf.OK

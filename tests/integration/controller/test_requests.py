@@ -246,7 +246,7 @@ def test_what_needs_a_ticket_runs_while_it_is_granted(site):
 REFUSALS = {
     "a ticket that nobody needs": ("ticket", {"ticket": "x", "granted": True}, 105, "there is no ticket 'x'"),
     "an attribute with a verb": ("attribute", {"node": "n1", "name": "standby", "value": "on"}, 64, "hamgr standby"),
-    "hamgr's own attribute": ("attribute", {"node": "n1", "name": "fail-count-db", "value": "1"}, 64, "keeps fail-"),
+    "hamgr's own attribute": ("attribute", {"node": "n1", "name": "fail-count-db", "value": "1"}, 64, "maintains"),
     "an override that is none": ("remove-overrides", {"names": ["x"]}, 105, "there is no override 'x'"),
     "restart of nothing": ("restart", {"resource": "x"}, 105, "there is no resource 'x'"),
     "a field of another version": ("standby", {"node": "n1", "on": True, "soon": 1}, 78, "there is no 'soon'"),
@@ -268,7 +268,7 @@ REFUSALS = {
     "maintenance of nobody": ("maintenance", {"node": "n9", "on": True}, 68, "there is no node 'n9'"),
     "no such role": ("target-role", {"resource": "db", "role": "King"}, 64, "'King' is not a role"),
     "role of nothing": ("target-role", {"resource": "x", "role": "Stopped"}, 105, "there is no resource 'x'"),
-    "a body that is none": ("standby", "n1", 78, "'n1' where Standby belongs"),
+    "a body that is none": ("standby", "n1", 78, "'n1' where Standby is expected"),
     "a lifetime that is none": ("move", {"resource": "db", "node": "n2", "lifetime_s": "soon"}, 78, "'soon'"),
     "a role of another type": ("target-role", {"resource": "db", "role": ["Stopped"]}, 78, "['Stopped']"),
 }

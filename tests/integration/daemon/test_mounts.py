@@ -32,6 +32,11 @@ def staged(kubelet, volume):
     return f"{kubelet}/plugins/kubernetes.io/csi/{volume.driver}/{volume.global_mount_id}/globalmount"
 
 
+def first_answer(ask, *about):
+    """A question returns None until the node has answered."""
+    return wait_until(lambda: [answer] if (answer := ask(*about)) is not None else None)[0]
+
+
 @pytest.fixture
 def mountinfo(tmp_path):
     path = tmp_path / "mountinfo"
@@ -54,8 +59,8 @@ def questions(store):
 
 def test_what_is_mounted_is_said_so_until_it_is_not(reporter, questions, mountinfo):
     mountinfo.write_text(table("/", staged("/var/lib/kubelet", DISK)))
-    assert questions.unmounted("n1", DISK) is False
-    assert questions.unmounted("n1", OTHER) is True
+    assert first_answer(questions.unmounted, "n1", DISK) is False
+    assert first_answer(questions.unmounted, "n1", OTHER) is True
     mountinfo.write_text(table("/"))
     wait_until(lambda: questions.unmounted("n1", DISK) is True)
 
@@ -72,9 +77,9 @@ def test_an_unmount_right_after_the_question_is_its_answer(store, reporter, ques
 
 
 def test_each_new_question_is_looked_at_anew(reporter, questions, mountinfo):
-    assert questions.unmounted("n1", DISK) is True
+    assert first_answer(questions.unmounted, "n1", DISK) is True
     mountinfo.write_text(table(staged("/var/lib/kubelet", DISK)))
-    assert questions.unmounted("n1", DISK) is False
+    assert first_answer(questions.unmounted, "n1", DISK) is False
 
 
 def test_nobody_there_is_no_answer(questions):
@@ -88,7 +93,7 @@ def test_an_old_answer_answers_no_new_question(store, questions, monkeypatch):
     (first,) = store.read(ASKS).entries
     identity = first.rpartition("/")[2]
     store.transact(puts={ANSWERS + identity: {"mounted": False}})
-    assert questions.unmounted("n1", DISK) is True
+    assert first_answer(questions.unmounted, "n1", DISK) is True
     assert questions.unmounted("n1", DISK) is None
 
 
@@ -104,7 +109,7 @@ def test_questions_asked_before_the_daemon_came_are_answered(store, questions, m
 
 
 def test_nothing_is_left_behind(store, reporter, questions):
-    assert questions.unmounted("n1", DISK) is True
+    assert first_answer(questions.unmounted, "n1", DISK) is True
     wait_until(lambda: not store.read(ASKS).entries and not store.read(ANSWERS).entries)
 
 
@@ -130,7 +135,7 @@ def test_a_pod_is_gone_when_no_process_of_it_is_left(reporter, questions):
     uid = str(uuid.uuid4())
     container = subprocess.Popen(["sleep", "600"], env={"HAMGR_POD_UID": uid, "PATH": os.environ["PATH"]})
     try:
-        assert questions.departed("n1", uid) is False
+        assert first_answer(questions.departed, "n1", uid) is False
     finally:
         container.kill()
         container.wait()
@@ -147,7 +152,7 @@ def test_the_kernels_own_table(store, questions, tmp_path):
     running = MountReporter(store, "n1", "boot-1", Path("/proc/self/mountinfo"))
     running.start()
     try:
-        assert questions.unmounted("n1", DISK) is False
+        assert first_answer(questions.unmounted, "n1", DISK) is False
         subprocess.run(["umount", point], check=True)
         wait_until(lambda: questions.unmounted("n1", DISK) is True)
     finally:
