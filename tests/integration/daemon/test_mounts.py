@@ -34,7 +34,9 @@ def staged(kubelet, volume):
 
 def first_answer(ask, *about):
     """A question returns None until the node has answered."""
-    return wait_until(lambda: [answer] if (answer := ask(*about)) is not None else None)[0]
+    answers = []
+    wait_until(lambda: answers.append(ask(*about)) or answers[-1] is not None)
+    return answers[-1]
 
 
 @pytest.fixture
