@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
@@ -146,4 +147,7 @@ def _read_obstacle(future: Future[OpResult]) -> str:
 
 
 def _describe(checks: Iterable[_Check]) -> dict[str, str]:
-    return {check.action.resource: check.describe() for check in checks if check.obstacle}
+    found = defaultdict(list)
+    for check in (each for each in checks if each.obstacle):
+        found[check.action.resource].append(check.describe())
+    return {resource: "; ".join(sentences) for resource, sentences in found.items()}

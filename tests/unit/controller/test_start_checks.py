@@ -152,3 +152,10 @@ def test_blocked_switchover_delays_no_recovery(fault):
         return day.time - began
 
     assert measure_recovery(blocked=True) < measure_recovery(blocked=False) + 2 < 60
+
+
+def test_refusal_names_the_obstacles_of_both_the_start_and_the_switchover():
+    day = serve_with_locked_replica()
+    day.executor.check_start = refuse
+    with pytest.raises(Refusal, match=r"PodSecurity; .*global read lock"):
+        day.order("standby", node="n2", on=True)
