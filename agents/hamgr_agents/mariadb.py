@@ -49,6 +49,7 @@ from hamgr_agents.sql import (
     writing,
 )
 from hamgr_agents.timers import Since
+from hamgr_agents.write_probe import IS_PROBING, WriteProbe
 
 PASSWORD_VARIABLES = ("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD", "MARIADB_PASSWORD", "MYSQL_PASSWORD")
 _DEFAULT_PORT = 3306
@@ -107,7 +108,6 @@ _CHECK_DURABILITY = Parameter(
 )
 
 _LOST = 2013  # the client's own: no answer to a statement
-_NO_DATABASE, _NO_TABLE, _NOT_ALLOWED = 1049, 1146, 1227
 _PASSING = (1040, 1053, 1205, 1213, 1317, 1927)  # no connection just now, a shutdown, a lock, a KILL
 
 _LOCKED_S = 30.0  # a backup holds its lock for less
@@ -118,17 +118,9 @@ _WELL = Answer(heard=True, unprobed="")
 _NAME_AN_ACCOUNT = "check the parameters user, secret and secret_key"
 _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_probe: false"
 
-# The binary log is for what others are to know: the row is nobody's business, and must not wait for a replica either.
-_FOR_US_ALONE = "SET SESSION sql_log_bin = 0"
-_NO_LONG_LOCKS = "SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1"
-_WRITE = "REPLACE INTO hamgr.probe VALUES (1, CURRENT_TIMESTAMP(3))"
 _WAITS = (
     f"SELECT {STARVING} OR EXISTS (SELECT 1 FROM {UNACKNOWLEDGED}), "
-    f"(SELECT MAX({TIME_MS}) FROM information_schema.processlist WHERE info = '{_WRITE}')"
-)
-_PREPARE = (
-    "CREATE DATABASE IF NOT EXISTS hamgr",
-    "CREATE TABLE IF NOT EXISTS hamgr.probe (id INT PRIMARY KEY, at TIMESTAMP(3) NOT NULL) ENGINE=InnoDB",
+    f"(SELECT MAX({TIME_MS}) FROM information_schema.processlist WHERE {IS_PROBING})"
 )
 
 # What the server says of its disk: codes (mysqld_error.h), and the system's words and numbers in its sentences.
@@ -160,6 +152,7 @@ class MariaDbAgent(PodAgent):
         super().__init__()
         self._since = Since()
         self._table_audit = TableAudit()
+        self._write_probe = WriteProbe()
 
     def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
         """Trouble is the server's silence; what a living server complains about is a remark."""
@@ -292,8 +285,7 @@ class MariaDbAgent(PodAgent):
         hung = f"{where} answers, but its disk does not: no write has completed within {bound:g} s"
         try:
             with writing(replace(login, bound_s=bound), access(ctx).kube.admit, _TURN_S) as session:
-                session.run(_NO_LONG_LOCKS)
-                _write_row(session)
+                self._write_probe.write(session, ctx.name, ctx.clock())
         except AtWork:  # it writes as well: the next monitor tells
             return Answer(heard=True)
         except Lingers as error:  # our last session, or the last leader's, still waits for its own row
@@ -393,25 +385,6 @@ def _judge_write(error: Exception, where: str) -> Answer:
         return Answer(broken=f"{where} cannot write to its disk: {text}", heard=True)
     why = f"{where} failed the write probe: {text}"
     return Answer(remark=why, heard=True, unprobed=None if code in _PASSING else f"{why}; {_LET_IT_WRITE}")
-
-
-def _write_row(session: Session) -> None:
-    """Raises also where the row would be logged and wait for a replica: then it says nothing about the disk."""
-    import pymysql
-
-    try:
-        session.run(_FOR_US_ALONE)
-    except pymysql.MySQLError as error:
-        acknowledged = session.rows("SHOW VARIABLES LIKE 'rpl_semi_sync_master_enabled'")
-        if code_of(error) != _NOT_ALLOWED or [value for _, value in acknowledged] == ["ON"]:
-            raise
-    try:
-        session.run(_WRITE)
-    except pymysql.MySQLError as error:
-        if code_of(error) not in (_NO_DATABASE, _NO_TABLE):
-            raise
-        for statement in (*_PREPARE, _WRITE):
-            session.run(statement)
 
 
 def _sentence(error: Exception) -> str:

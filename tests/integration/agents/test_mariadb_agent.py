@@ -528,14 +528,37 @@ def test_nothing_is_written_in_sql_by_whom_the_gate_refuses(
     world: ScriptedCluster, context: Context, params: dict[str, Any], server: Server
 ) -> None:
     agent, ctx, _ = monitored(context, params)
-    server.sql("DELETE FROM hamgr.probe")
+    server.sql("UPDATE hamgr.probe SET at = '2000-01-01'")
     assert ctx.kube is not None
     late = replace(ctx, kube=ctx.kube.behind(unless_called_off(lambda: False)))
     with pytest.raises(Barred):
         agent.perform("monitor", late)
-    assert server.sql("SELECT * FROM hamgr.probe") == []
+    assert server.sql("SELECT YEAR(at) FROM hamgr.probe") == [(2000,)]
     assert agent.perform("monitor", ctx).rc is Ocf.OK
-    assert server.sql("SELECT COUNT(*) FROM hamgr.probe") == [(1,)]
+    assert server.sql("SELECT YEAR(at) > 2000 FROM hamgr.probe") == [(1,)]
+
+
+@pytest.mark.parametrize("option", ["--opt", "--add-drop-database", "--skip-add-locks"])
+def test_monitor_between_any_statements_of_a_dump_does_not_abort_its_load(context, params, server, option):
+    agent, ctx, _ = monitored(context, params)
+    login = ["--no-defaults", "-h127.0.0.1", f"-P{server.port}", "-uroot", "-psecret"]
+    dump = subprocess.check_output(["mariadb-dump", *login, option, "--skip-comments", "-B", "hamgr"], text=True)
+    with Session(Login("127.0.0.1", server.port, "root", "secret")) as load:
+        for statement in filter(str.strip, dump.split(";\n")):
+            load.run(statement)
+            if "DROP" in statement or "CREATE" in statement:
+                assert agent.perform("monitor", ctx).rc is Ocf.OK
+    assert server.sql("SELECT id FROM hamgr.probe") == [(1,)]
+
+
+@pytest.mark.parametrize("removal", ["DROP TABLE hamgr.probe", "DELETE FROM hamgr.probe"])
+def test_probe_row_that_stays_missing_is_written_again(context, params, server, removal):
+    agent, ctx, now = monitored(context, params)
+    server.sql(removal)
+    agent.perform("monitor", ctx)
+    now[0] += 600
+    agent.perform("monitor", ctx)
+    assert server.sql("SELECT id FROM hamgr.probe") == [(1,)]
 
 
 def test_the_monitors_leave_no_connections_behind(
