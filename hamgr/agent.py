@@ -6,8 +6,10 @@ from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.replicas import ReplicaState, ReplicaStatus
 from hamgr.executor.sets import PROMOTED, READS, STATE, STOPPED, UNPROMOTED, Peer, SharedRecord, promotion_score
+from hamgr.kube.objects import NODE, labels_of
 
 __all__ = [
+    "NODE",
     "PROMOTED",
     "READS",
     "STATE",
@@ -27,5 +29,6 @@ __all__ = [
     "ReplicaState",
     "ReplicaStatus",
     "SharedRecord",
+    "labels_of",
     "promotion_score",
 ]

@@ -24,7 +24,7 @@ count where the file sets none. `hamgr verify FILE` checks names and types, with
 An agent answers with OCF's exit codes: 0 done or running, 7 not running, 1 failed, 2 wrong parameter, 5 not installed,
 6 not configured, and for promotable ones 8 and 9.
 
-A package of your own can bring agents: subclass `hamgr.executor.agent.Agent` and name it under the entry point group
+A package of your own can bring agents: subclass `hamgr.agent.Agent` and name it under the entry point group
 `hamgr.agents` ([contributing.md](contributing.md#an-agent)). One whose instances have roles is at the
 [end of this page](#an-agent-with-roles).
 """

@@ -6,7 +6,7 @@ The XML follows the OCF Resource Agent API 1.1 (ra-api.rng).
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from xml.etree import ElementTree as ET
 
 from hamgr.cib.model import DEFAULT_FOOTPRINT, Footprint
@@ -62,6 +62,13 @@ class Metadata:
     def has(self, name: str) -> bool:
         """Whether the agent has a parameter of that name."""
         return any(parameter.name == name for parameter in self.parameters)
+
+    def check_footprint(self) -> str:
+        """Return what is wrong with a declared footprint, or nothing. A fence would overlook a misspelled holding."""
+        for holding, name in asdict(self.footprint).items():
+            if isinstance(name, str) and name and self.footprint != DEFAULT_FOOTPRINT and not self.has(name):
+                return f"its footprint's {holding} names the parameter {name!r}, which it does not have"
+        return ""
 
     @property
     def force_restart(self) -> str | None:

@@ -66,7 +66,7 @@ class Registry:
         except Exception as error:  # somebody else's package may fail in any way
             raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be loaded: {error}") from error
         if not isinstance(agent, Agent):
-            raise UnknownAgent(f"agent {name!r} ({point.value}) is not a subclass of hamgr.executor.agent.Agent")
-        if removed := find_removed_call(type(agent)):
-            raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be used: {removed}")
+            raise UnknownAgent(f"agent {name!r} ({point.value}) is not a subclass of hamgr.agent.Agent")
+        if fault := find_removed_call(type(agent)) or agent.metadata.check_footprint():
+            raise UnknownAgent(f"agent {name!r} ({point.value}) cannot be used: {fault}")
         return agent

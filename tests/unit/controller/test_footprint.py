@@ -1,6 +1,7 @@
 """The core goes by what an agent declares, whatever it or its parameters are called."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from fixtures.day_world import SetDay, file_with
@@ -10,7 +11,7 @@ from hamgr_agents.dummy import DummyAgent
 
 from hamgr.agent import Capabilities, Footprint, Parameter, ReplicaState, ReplicaStatus
 from hamgr.cluster.runnable import find_unrunnable
-from hamgr.executor.registry import Registry
+from hamgr.executor.registry import Registry, UnknownAgent
 
 
 def make_agent(footprint, **capabilities):
@@ -69,3 +70,11 @@ def test_replica_state_does_not_depend_on_its_text():
     status = ReplicaStatus(ReplicaState.LAGGING, "kept out of the read pool until it has caught up")
     assert ReplicaStatus.from_attributes("db:1", status.to_attributes("db:1")) == status
     assert ReplicaStatus.from_attributes("db:1", {"state-db:1": "kept out: x"}).state is ReplicaState.DIVERGED
+
+
+def test_agent_whose_footprint_names_no_parameter_is_not_loaded(monkeypatch):
+    agent = make_agent(Footprint(address="waht"))
+    point = SimpleNamespace(name="vip", value="site:Vip", load=lambda: type(agent))
+    monkeypatch.setattr("hamgr.executor.registry.entry_points", lambda group: [point])
+    with pytest.raises(UnknownAgent, match="address names the parameter 'waht'"):
+        Registry().specs()
