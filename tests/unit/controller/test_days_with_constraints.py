@@ -27,7 +27,7 @@ from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (2310,)
+HAVE_FAILED = (2310, 600039)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the cause is still being computed", "no constraint excludes it")
@@ -244,6 +244,9 @@ def test_a_master_serves_whenever_one_may(seed: int) -> None:
             day.trace.append("(the slow ones end)")
             day.slow_ops.clear()
         day.rest()
+        for _ in range(5):  # a replica as witness can delay the verdict on a crashed node beyond one rest
+            if any(day.cluster_state.records.is_up(node) for node in NODES if node not in day.members):
+                day.rest()
         found = complaints(day, features, undo, since, before) + untruths(day, undo)
         assert not found, "\n".join((*found, *features, *day.trace))
         since, before = len(day.trace), day.masters()

@@ -29,7 +29,7 @@ from hamgr.fencer.records import FenceRecord
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (103, 507, 150081)
+HAVE_FAILED = (103, 507, 150081, 600149)
 MEMBERS = "[{id: X1, agent: dummy}, {id: X2, agent: dummy}]"
 SHAPES = {
     "primitive": "{id: X, agent: dummy}",
@@ -123,6 +123,11 @@ class OrderedDay(ComparesPlans, SetDay):
     def _busy(self, task: str, primitive: str) -> set[str]:
         return {op.node for op in self.ops(task) if op.resource == primitive}
 
+    def _find_serving(self, task, primitive):
+        """Return the nodes with an instance that is not being stopped or demoted. A node can have two of a set."""
+        ending = {(task, op.name, op.node) for op in self.ops(UNDONE_BY[task])}
+        return {node for done, name, node in self.reached - ending if (done, base_of(name)) == (task, primitive)}
+
     def _primitives(self, name: str, task: str) -> list[str]:
         return ["db"] if task == "promote" else self.members_of.get(name, [name])
 
@@ -143,7 +148,7 @@ class OrderedDay(ComparesPlans, SetDay):
         thens, task = self._primitives(order.then, order.then_action), order.first_action
         if op.task != order.then_action or op.resource != thens[0]:
             return False
-        up = (self._nodes(task, one) - self._busy(UNDONE_BY[task], one) for one in self._primitives(order.first, task))
+        up = (self._find_serving(task, one) for one in self._primitives(order.first, task))
         nodes = set.intersection(*up)
         return op.node not in nodes if order.together else not nodes
 
