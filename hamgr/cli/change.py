@@ -83,6 +83,11 @@ class Preview:
         if not self.difference or self.seen is None:
             return self.difference
         happens = self.happens or "  nothing: running resources are not affected"
+        if self.seen.checks_first:
+            happens += (
+                "\nThe new starts are not checked yet (`hamgr verify --ask-cluster FILE`). "
+                "A resource whose start would fail keeps running, but may be unable to fail over."
+            )
         if self.forgets:
             names = ", ".join(self.forgets)
             happens += (

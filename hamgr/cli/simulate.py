@@ -172,6 +172,7 @@ def _plan(options: Options, now: int) -> _Decision:
     from hamgr.cli.simulate_snapshot import read_live_snapshot, read_snapshot_file
     from hamgr.planner.placement.assembly import Assembler
     from hamgr.planner.stages import plan
+    from hamgr.planner.waits import explain_waits
 
     file: ClusterFile | None = None
     if options.file:
@@ -183,7 +184,7 @@ def _plan(options: Options, now: int) -> _Decision:
     injected = _inject(options, Assembler(snapshot.leader).assemble(snapshot.configured.cib, snapshot.records, ()))
     snapshot = replace(snapshot.with_states(injected.node_states), now=now if options.at else snapshot.now)
     planned = plan(snapshot)
-    for wait in planned.list_waits():
+    for wait in explain_waits(snapshot, planned):
         print(f"note: {wait}", file=sys.stderr)
     return _Decision(planned.cib, file, snapshot.now, planned.transition)
 

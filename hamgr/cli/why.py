@@ -8,18 +8,24 @@ from dataclasses import asdict, replace
 import click
 
 from hamgr.api.exits import Exit
+from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.roles import PROMOTED
+from hamgr.cib.scores import INFINITY
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.live import read_live
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
+from hamgr.cluster.node_rules import NodeRule
 from hamgr.planner.fence_cost import describe_slow_storage
 from hamgr.planner.preview import roles_of
+from hamgr.planner.result import Wait
 from hamgr.planner.stages import plan
+from hamgr.planner.waits import explain_waits
 from hamgr.scheduler.engine import run
+from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
 from hamgr.scheduler.state.constants import Variant
 from hamgr.scheduler.state.working_set import WorkingSet
@@ -65,22 +71,47 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         live.require_node(node)
     planned = plan(live.snapshot)
     work = run(planned.cib, live.now, explain=True)
-    found = explain_placement(work, resource)
+    found = [_explain_node_rules(account, planned.records.rules) for account in explain_placement(work, resource)]
     names = {name for account in found for name in (account.resource, base_of(account.resource))}
-    waits = [wait for wait in planned.list_waits() if wait.resource in names]
+    waits = [wait for wait in explain_waits(live.snapshot, planned) if wait.resource in names]
+    findings = _select_findings(live.status, found, waits)
     remedies = what_helps(work, resource, node)
     disks = {times for name, times in live.snapshot.activity.disk_times.items() if name in names}
     if output != TEXT:
         document = {"why": render.plain(found), "waiting": list(map(asdict, waits)), "would-change": remedies}
         document["storage"] = [asdict(times) for times in sorted(disks, key=str)]
+        document["findings"] = list(map(asdict, findings))
         click.echo(as_document(document, output))
         return Exit.OK
     click.echo(fitted("\n\n".join(_told(found, remedies, node))))
     for text in describe_slow_storage(live.cluster_file.fencing, disks):
         click.echo(fitted(f"\nStorage: {text}"))
-    if waits:
-        click.echo(fitted("\n".join(["", "Waiting:", *(f"  * {wait}" for wait in waits)])))
+    for title, lines in (("Waiting:", waits), ("Status reports:", [finding.text for finding in findings])):
+        if lines:
+            click.echo(fitted("\n".join(["", title, *(f"  * {line}" for line in lines)])))
     return Exit.OK
+
+
+def _explain_node_rules(account: Account, rules: Sequence[NodeRule]) -> Account:
+    """Add each rule's reason to its step. The scheduler knows a rule only as a location that is in no cluster file."""
+    candidates = []
+    for candidate in account.candidates:
+        reasons = {replace(rule, node=rule.node or candidate.node).id: rule.why for rule in rules}
+        steps = tuple(
+            replace(step, data={**step.data, "why": text})
+            if (text := reasons.get(str(step.data.get("constraint"))))
+            else step
+            for step in candidate.steps
+        )
+        candidates.append(replace(candidate, steps=steps))
+    return replace(account, candidates=tuple(candidates))
+
+
+def _select_findings(status: StatusDoc, found: Sequence[Account], waits: Sequence[Wait]) -> list[Finding]:
+    """Return the findings about these resources and their nodes, except those that repeat a wait."""
+    subjects = {name for each in found for name in (each.resource, base_of(each.resource), *each.within, *each.nodes)}
+    related = (finding for finding in status.found if (finding.resource or finding.node) in subjects)
+    return [finding for finding in related if not any(wait.reason in finding.text for wait in waits)]
 
 
 def explain_placement(work: WorkingSet, resource: str) -> list[Account]:
@@ -88,16 +119,19 @@ def explain_placement(work: WorkingSet, resource: str) -> list[Account]:
     found = list(accounts(work, resource))
     for index, account in enumerate(found):
         group = work.by_id[account.resource].parent
-        if (
-            group is None
-            or group.variant != Variant.GROUP
-            or any(each.resource == group.children[0].id for each in found)
-        ):
+        if group is None or group.variant != Variant.GROUP:
             continue
         first = accounts(work, group.children[0].id)[0]
         if account.next_node and account.next_node == first.next_node:
-            found[index] = replace(account, candidates=first.candidates)
+            own = {each.node: each for each in account.candidates if _is_banned_itself(each)}
+            found[index] = replace(account, candidates=tuple(own.get(each.node, each) for each in first.candidates))
     return found
+
+
+def _is_banned_itself(candidate: Candidate) -> bool:
+    """Return whether a member is kept off a node by more than its group's choice, such as its own failures."""
+    own = (step for step in candidate.steps if not str(step.data.get("constraint")).startswith("group:"))
+    return any(sentences.change(step) <= -INFINITY for step in own)
 
 
 def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:

@@ -172,7 +172,9 @@ class ClusterState:
         configured = _texts(value.get("configured") or {})
         if not (fence is None or isinstance(fence, str)):
             raise ValueError("its fence is not a string")
-        self._standing[node], self._settled_fence[node], self._configured[node] = membership, fence, configured
+        self._standing[node], self._settled_fence[node] = membership, fence
+        if configured:
+            self._configured[node] = configured
         self._unfenced[node] = str(value.get("unfenced", ""))
         self._states[node] = replace(cluster_state, name=node, resources=self.state(node).resources)
 

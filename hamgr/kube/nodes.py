@@ -149,3 +149,10 @@ class LeaseAges:
         with self._lock:
             seen = self._seen.get(node)
         return None if seen is None else self._clock() - seen[1]
+
+
+def get_restrictions(node: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the cordon and the taints in a Node's spec; empty if it has neither."""
+    spec = node.get("spec") or {}
+    found = {"unschedulable": bool(spec.get("unschedulable")), "taints": tuple(spec.get("taints") or ())}
+    return found if any(found.values()) else {}

@@ -45,3 +45,7 @@ def has_task(transition: Transition, task: str, peers: Iterable[Peer]) -> bool:
     """Whether the transition has this task for one of these instances."""
     names = {peer.instance for peer in peers}
     return any(action.task == task and action.resource in names for action in transition.actions)
+
+
+def describe_action(action: GraphAction) -> str:
+    return f"the {'probe' if is_probe(action) else action.task} of {action.resource} on {action.node}"

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any
 
 from hamgr.api.incidents import interrupts, stops
 from hamgr.cib import history
-from hamgr.cib.instances import base_of
+from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.overrides import Override, Overrides
 from hamgr.cluster.tree import Configured, tree, whole_of
 from hamgr.clusterfile.agents import Agents
-from hamgr.executor.sets import promotion_score
 from hamgr.kube.objects import pod_name
 from hamgr.planner.decisions import facts
+from hamgr.planner.forecast import forecast
 from hamgr.planner.parked_starts import may_stay
-from hamgr.planner.result import Plan, Wait
+from hamgr.planner.result import Wait
 from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
 from hamgr.scheduler.engine import run
@@ -42,6 +42,7 @@ class Foresight:
     told: tuple[Mapping[str, Any], ...] = field(default=())  # the changes as `facts` has them, by whole
     in_turn: frozenset[str] = frozenset()  # the wholes of which a pod waits for another application, without standby
     postponed: tuple[Wait, ...] = ()  # the restarts and switchovers of sets that would have to wait
+    checks_first: bool = False  # a stop depends on a check that only the leader can run
 
     @property
     def stopped(self) -> tuple[str, ...]:
@@ -56,13 +57,17 @@ class Foresight:
 
 def foresee(snapshot: Snapshot) -> Foresight:
     """Return what the cluster would do from this snapshot on, if every action succeeded."""
-    first = plan(snapshot)
-    changes = (*first.transition.summary, *first.later_restarts)
-    told = [facts(line, first.cib) for line in changes]
+    course = forecast(snapshot)
+    first, changes = course.first, course.changes
+    told = [facts(line, first.cib) | _number_instance(line, snapshot.configured) for line in changes]
     interrupted = dict.fromkeys(str(one["whole"]) for one in told if "whole" in one and interrupts(one))
     in_turn = frozenset(_in_turn(first.cib, first.transition, snapshot.agents))
-    there = places(simulate_outcome(snapshot, first), snapshot.now)
-    return Foresight(changes, there, tuple(interrupted), tuple(told), in_turn, first.postponed)
+    there = places(course.outcome, snapshot.now)
+    return Foresight(changes, there, tuple(interrupted), tuple(told), in_turn, first.postponed, bool(first.checks))
+
+
+def _number_instance(line: SummaryLine, configured: Configured) -> dict[str, int | None]:
+    return {"instance": number_of(line.resource)} if configured.unique.get(base_of(line.resource)) else {}
 
 
 def _in_turn(cib: Cib, transition: Transition, agents: Agents) -> Iterator[str]:
@@ -70,26 +75,6 @@ def _in_turn(cib: Cib, transition: Transition, agents: Agents) -> Iterator[str]:
     for start in (each for each in transition.actions if each.task == "start" and holdings_of(each).has_pod):
         if pod_name(start.resource, start.node) not in early and (whole := whole_of(cib, start.resource)) is not None:
             yield whole.id
-
-
-def simulate_outcome(snapshot: Snapshot, first: Plan) -> Cib:
-    """Return the state after a plan. A primary that moves with its disk needs a second plan to regain its role."""
-    paper, summary = execute(first.cib, first.transition, snapshot.now).cib, first.transition.summary
-    promoted = {base_of(line.resource) for line in summary if line.next_role == PROMOTED}
-    left = (line for line in summary if line.role == PROMOTED and base_of(line.resource) not in promoted)
-    if not (moved := [line for line in left if line.action == "move"]):
-        return paper
-    for line in moved:  # its agent gives it a score once it runs
-        state = history.set_attributes(history.node_state(paper, line.dest), promotion_score(line.resource, 1))
-        paper = history.with_node_state(paper, state)
-    second = plan(advance_snapshot(snapshot, paper))
-    return execute(second.cib, second.transition, snapshot.now).cib
-
-
-def advance_snapshot(snapshot: Snapshot, outcome: Cib) -> Snapshot:
-    """Return the snapshot after a simulated plan, with nothing left running."""
-    idle = replace(snapshot.activity, running=(), failures=(), node_fences=frozenset(), pod_fences=frozenset())
-    return replace(snapshot, activity=idle).with_states(outcome.node_states)
 
 
 def places(cib: Cib, now: int) -> dict[str, dict[str, str]]:

@@ -12,6 +12,7 @@ from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.storage_times import DiskTimes
+from hamgr.cluster.taints import renew_taint_rules
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
@@ -101,7 +102,9 @@ class Snapshot:
         joining = (node.name for node in configuration.nodes if node.name in self.activity.spare_nodes)
         joined = self.with_states(history.member_up(NodeState(name)) for name in joining)
         overrides = self.records.overrides.of_configured(configuration)
-        return replace(joined, configured=Configured.of(configuration)).with_overrides(overrides)
+        bans = renew_taint_rules(self.activity.bans, configuration, self.activity.inventory.restrictions)
+        activity = replace(self.activity, bans=bans)
+        return replace(joined, configured=Configured.of(configuration), activity=activity).with_overrides(overrides)
 
     def with_states(self, states: Iterable[NodeState]) -> Snapshot:
         """Return the snapshot with these node states, and with the memberships that they imply."""

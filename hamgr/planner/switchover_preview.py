@@ -7,7 +7,8 @@ from enum import Enum, auto
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.executor.sets import PROMOTED, Peer, promotion_score
-from hamgr.planner.preview import advance_snapshot, places
+from hamgr.planner.forecast import advance_snapshot
+from hamgr.planner.preview import places
 from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan_placement
 from hamgr.scheduler.simulator import execute

@@ -52,6 +52,19 @@ def run(cib: Cib, now: datetime | int, explain: bool = False) -> WorkingSet:
 
     ``explain``: let each step of a score leave its reason as well, which takes time.
     """
+    work = assign_nodes(cib, now, explain)
+    _create_actions(work)
+    if work.have_remote_nodes:
+        from hamgr.scheduler.actions import remote_ordering
+
+        remote_ordering.apply(work)
+    fence_scheduling.schedule(work)
+    apply_orderings.apply(work)
+    return work
+
+
+def assign_nodes(cib: Cib, now: datetime | int, explain: bool = False) -> WorkingSet:
+    """Run only the stages that choose each resource's node. The result has no final actions."""
     work = status.unpack(cib, effective_time(cib, now), table.variants_of(cib))
     work.explain = explain
     # Placement follows chains of colocations, a few calls for each resource of the chain.
@@ -66,13 +79,6 @@ def run(cib: Cib, now: datetime | int, explain: bool = False) -> WorkingSet:
         work.variants[rsc.variant].internal_constraints(work, rsc)
     digest_check.check_all(work)
     _assign(work)
-    _create_actions(work)
-    if work.have_remote_nodes:
-        from hamgr.scheduler.actions import remote_ordering
-
-        remote_ordering.apply(work)
-    fence_scheduling.schedule(work)
-    apply_orderings.apply(work)
     return work
 
 
@@ -111,4 +117,4 @@ def _clear_orphan(work: WorkingSet, rsc: Resource) -> None:
             orderings.new_ordering(work, (rsc, "", action), (rsc, orderings.key_of(rsc, "stop"), None), O_OPTIONAL)
 
 
-__all__ = ["run", "schedule"]
+__all__ = ["assign_nodes", "run", "schedule"]

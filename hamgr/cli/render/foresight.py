@@ -20,6 +20,7 @@ _VERBS = {
     "re-promote": "is demoted and promoted again on {dest}",
 }
 _AGAIN = ("move", "recover", "restart")
+_INSTANT_MS = 500  # such as a Service, which is down for as long as the roles take to change
 
 
 def what_happens(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Collection[str]]) -> str:
@@ -40,19 +41,22 @@ def _lines(seen: Foresight, usual_ms: Mapping[str, int], warm: Mapping[str, Coll
         yield f"  {node} is fenced"
     wholes = [one for one in seen.told if "whole" in one]
     again = {(one["whole"], one.get("dest")) for one in wholes if one["action"] in _AGAIN and not one.get("copies")}
+    promoted_on = {one.get("dest") for one in wholes if one["action"] == "promote"}
     for one in wholes:
-        name = str(one["whole"])
+        name, instance = str(one["whole"]), f" (instance {one['instance']})" if "instance" in one else ""
         if one["action"] == "start" and (name, one.get("dest")) in again:
             continue  # a new member of a group
         verb = _VERBS.get(str(one["action"]), str(one["action"])).format_map({"source": "", "dest": "", **one})
         blocked = " (BLOCKED: it cannot be done now)" if one.get("blocked") else ""
         comes_back = name in seen.interrupted and name in usual_ms and one["action"] != "stop"
         away = f", down for about {_about(usual_ms[name])}" if comes_back else ""
-        if away and name in seen.in_turn:
+        if away and name not in warm and one.get("dest") in promoted_on and usual_ms[name] < _INSTANT_MS:
+            away = ", down during the switchover"
+        elif away and name in seen.in_turn:
             away += ", plus the start of its dependencies and up to 10 s to create the pod"
         elif away and one["action"] == "move" and name in warm and one.get("dest") not in warm[name]:
             away += ", once a parked pod is ready there (up to 10 s, which add to the downtime if no pod can be parked)"
-        yield f"  {name} {verb}{away}{blocked}"
+        yield f"  {name} {verb}{instance}{away}{blocked}"
     yield from (f"  {wait.reason}" for wait in seen.postponed)
 
 

@@ -127,7 +127,7 @@ def _would_not_last(parts: Parts, ordered: Overrides, clone: str, before: Peer, 
         why = (
             "it is on the master's node, and a switchover needs another node"
             if chosen.node == before.node
-            else "a ban or a score of INFINITY prevents its promotion, or part of the set is not managed"
+            else "a ban, a mandatory colocation or a score of INFINITY prevents that, or part of the set is unmanaged"
         )
         return Refusal(f"{chosen.instance} on {chosen.node} would not be promoted: {why}", Exit.ERROR)
     if alone := unmanaged_with_master(parts.cluster.cib(), requested.now, before):

@@ -52,4 +52,6 @@ class SilentNodes:
         return now - self._silences[node].began < wait_s
 
     def list_findings(self) -> Iterator[Finding]:
-        return (Finding("node-silent", each.text) for each in self._silences.values() if each.ended is None)
+        return (
+            Finding("node-silent", each.text, node=node) for node, each in self._silences.items() if each.ended is None
+        )

@@ -8,6 +8,7 @@ from typing import Any
 from hamgr.cib.durations import parse_ms
 from hamgr.cluster.membership import UP
 from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.taints import node_rules, tolerations_of
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
@@ -15,12 +16,7 @@ from hamgr.controller.parts import Parts
 from hamgr.kube.nodes import drivers_of
 from hamgr.planner.placement.containment import find_backed_off
 from hamgr.planner.placement.evacuation import find_evacuations
-from hamgr.planner.placement.node_bans import (
-    fence_rules,
-    kubelet_rules,
-    node_rules,
-    tolerations_of,
-)
+from hamgr.planner.placement.node_bans import fence_rules, kubelet_rules
 
 
 class StartRules:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from hamgr.api.status import some_of
 from hamgr.cluster.footprint import holds_disk
-from hamgr.planner.actions import is_probe
+from hamgr.planner.actions import describe_action, is_probe
 from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monitors_early
 from hamgr.planner.admission.cancellation import find_cancelled_starts
 from hamgr.planner.admission.probes import defer_until_probed
@@ -18,9 +18,10 @@ from hamgr.planner.admission.switchover import order_monitors_after_clients
 from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
 from hamgr.planner.draft import Draft
 from hamgr.planner.result import Plan, Wait
-from hamgr.scheduler.transition import GraphAction, Transition
+from hamgr.scheduler.transition import Transition
 
 PROBED = "the probes have finished"
+ACTION_RUNNING = "action-running"
 _PROMOTION_FIRST = "promotion-first"
 
 
@@ -40,7 +41,7 @@ def wait_for_busy_replicas(draft: Draft) -> None:
     plan.runnable = start_monitors_early(plan.runnable, draft.configured)
     for operation in draft.busy_replicas:
         runnable = pass_busy_replica(draft, plan.runnable, operation)
-        narrow(plan, runnable, "replica-busy", f"still running: {_describe(operation)}")
+        narrow(plan, runnable, "replica-busy", f"still running: {describe_action(operation)}")
 
 
 def cancel_superseded_starts(draft: Draft) -> None:
@@ -74,8 +75,8 @@ def wait_for_running_actions(draft: Draft) -> None:
     fenced = activity.pod_fences.union(filter(plan.records.is_up, activity.node_fences))
     fenced -= {action.node for action in plan.transition.actions if action.task == "stonith"}
     busy = find_busy(awaited, fenced, plan.records.member_states, draft.configured)
-    causes = [*(f"a fence on {node}" for node in sorted(fenced)), *map(_describe, awaited)]
-    narrow(plan, defer_conflicts(plan.runnable, busy), "action-running", f"still running: {some_of(causes)}")
+    causes = [*(f"a fence on {node}" for node in sorted(fenced)), *map(describe_action, awaited)]
+    narrow(plan, defer_conflicts(plan.runnable, busy), ACTION_RUNNING, f"still running: {some_of(causes)}")
 
 
 def wait_for_start_checks(draft: Draft) -> None:
@@ -130,7 +131,3 @@ def admit_actions(draft: Draft) -> None:
     draft.plan.runnable = draft.plan.transition
     for rule in RULES if draft.plan.transition.actions else ():
         rule(draft)
-
-
-def _describe(action: GraphAction) -> str:
-    return f"the {'probe' if is_probe(action) else action.task} of {action.resource} on {action.node}"

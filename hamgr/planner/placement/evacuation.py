@@ -17,7 +17,7 @@ from hamgr.cluster.node_rules import CORDONED, EVACUATED, NodeRule
 from hamgr.cluster.tree import tree
 from hamgr.kube.nodes import find_removal_taint
 from hamgr.planner.placement.node_bans import apply_node_rules, relax_bans, runs_well
-from hamgr.scheduler.engine import run
+from hamgr.scheduler.engine import assign_nodes
 
 MOVE_ON_CORDON = "move-on-cordon"
 
@@ -58,5 +58,5 @@ def settle_bans(cib: Cib, rules: Sequence[NodeRule], now: int) -> tuple[NodeRule
 
 
 def _find_placed(cib: Cib, rules: Sequence[NodeRule], now: int) -> set[str]:
-    resources = run(apply_node_rules(cib, rules), now).resources
+    resources = assign_nodes(apply_node_rules(cib, rules), now).resources
     return {leaf.id for top in resources for leaf in top.leaves() if leaf.assigned_to is not None}

@@ -8,10 +8,9 @@ The promoted role leaves a cordoned node, and so does what `evacuation` selects.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.directives import BlockOnFailure
@@ -37,26 +36,17 @@ from hamgr.cluster.node_rules import (
     WAITS,
     NodeRule,
 )
-from hamgr.cluster.templates import spec_in
+from hamgr.cluster.taints import tolerations_of
 from hamgr.cluster.tree import is_unique, primitives, tree
 from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
-from hamgr.kube.nodes import find_removal_taint
-from hamgr.kube.objects import listed_in
-from hamgr.scheduler.engine import run
+from hamgr.scheduler.engine import assign_nodes
 from hamgr.scheduler.state import entities
 
 _KEPT_OFF = (CORDONED, TAINTED, ABSENT)
 _LAST_RESORT = (NO_DRIVER, NO_KUBELET, NO_EXECUTOR, NOT_ALLOWED, BEING_FENCED)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
-_UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
-_KEEPS_OFF = ("NoSchedule", "NoExecute")
-_NOT_ASKED = (
-    _UNSCHEDULABLE,
-    "node.kubernetes.io/not-ready",
-    "node.kubernetes.io/unreachable",
-)  # those hamgr judges itself
 _UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent")
 
 
@@ -107,24 +97,6 @@ def is_ours(constraint_id: str) -> bool:
     )
 
 
-def node_rules(
-    cib: Cib, nodes: Mapping[str, Mapping[str, Any]], tolerations: Mapping[str, Sequence[Any]]
-) -> tuple[NodeRule, ...]:
-    """A rule for each resource and each node that Kubernetes' own scheduler would not use for its pods.
-
-    nodes: the Node objects by name; a configured node without one is unknown to Kubernetes, as long as others are
-    known. tolerations: those of a primitive's pod template, by the primitive's id.
-    """
-    found = []
-    for name in dict.fromkeys([*nodes, *(node.name for node in cib.nodes if nodes and node.type == "member")]):
-        for top in cib.resources:
-            for leaf in _leaves(top):
-                if leaf.id in tolerations and (kept := _keeps_off(name, nodes.get(name), tolerations[leaf.id])):
-                    found.append(NodeRule(kept[0], top.id, name, kept[1]))
-                    break
-    return tuple(sorted(found, key=lambda rule: rule.id))
-
-
 def fence_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
     """A rule for each resource and each of these nodes, which are up and still being fenced. Nothing begins there, so
     what was stopped elsewhere to go back would be down for as long as that takes."""
@@ -144,20 +116,6 @@ def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
         for top in cib.resources
         if any(leaf.id in with_pods for leaf in _leaves(top))
     )
-
-
-def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
-    """What the pod template of each primitive that has one tolerates; one that Kubernetes holds is taken to tolerate
-    nothing, which costs no more than a place on a tainted node."""
-    found = {}
-    for primitive in (leaf for top in cib.resources for leaf in _leaves(top)):
-        if (held := holdings_of(primitive)).has_pod:
-            found[primitive.id] = _written_tolerations(held.template)
-    return found
-
-
-def _written_tolerations(template: str) -> tuple[Any, ...]:
-    return tuple(listed_in(spec_in(template), "tolerations"))
 
 
 def relax_bans(cib: Cib, rules: Sequence[NodeRule], now: int) -> tuple[NodeRule, ...]:
@@ -185,45 +143,12 @@ def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: in
 
 def _without_node(cib: Cib, now: datetime | int) -> set[str]:
     """The top resources of which some primitive is given no node; of a clone one of each instance."""
-    return {rsc.id for rsc in run(cib, now).resources if _is_left_out(rsc)}
+    return {rsc.id for rsc in assign_nodes(cib, now).resources if _is_left_out(rsc)}
 
 
 def _is_left_out(rsc: entities.Resource) -> bool:
     wholes = rsc.children if rsc.is_clone() else [rsc]
     return all(any(leaf.assigned_to is None for leaf in whole.leaves()) for whole in wholes)
-
-
-def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[Any]) -> tuple[str, str] | None:
-    """Why Kubernetes' scheduler would put no pod with these tolerations on a node: code and phrase; None: it would."""
-    if node is None:
-        return ABSENT, f"node {name} has no Node object in Kubernetes"
-    if removal := find_removal_taint(node):  # a toleration does not keep the machine
-        return CORDONED, f"node {name} is about to be removed (taint {removal})"
-    spec = node.get("spec") or {}
-    unschedulable = {"key": _UNSCHEDULABLE, "effect": "NoSchedule"}
-    if spec.get("unschedulable") and not _tolerated(unschedulable, tolerations):
-        return CORDONED, f"node {name} is cordoned"
-    for taint in spec.get("taints") or []:
-        if taint.get("key") in _NOT_ASKED or taint.get("effect") not in _KEEPS_OFF:
-            continue
-        if not _tolerated(taint, tolerations):
-            return TAINTED, f"node {name} has the taint {taint.get('key')}:{taint['effect']}"
-    return None
-
-
-def _tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
-    return any(isinstance(one, Mapping) and _tolerates(one, taint) for one in tolerations)
-
-
-def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
-    """As Kubernetes matches them (Toleration.ToleratesTaint): empty key and effect match every one."""
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
-        return False
-    if toleration.get("key") and toleration["key"] != taint.get("key"):
-        return False
-    if toleration.get("operator") == "Exists":
-        return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
 def _is_exempt(rule: NodeRule, state: NodeState | None, leaves: Sequence[Primitive]) -> bool:

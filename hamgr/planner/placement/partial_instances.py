@@ -12,7 +12,7 @@ from hamgr.cib.model import Cib, Clone, Colocation, Group
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.node_rules import INCOMPLETE, NodeRule
 from hamgr.executor.sets import PROMOTED
-from hamgr.scheduler.engine import run
+from hamgr.scheduler.engine import assign_nodes
 
 
 def find_partial_instance_bans(cib: Cib, now: int) -> Iterator[NodeRule]:
@@ -22,7 +22,7 @@ def find_partial_instance_bans(cib: Cib, now: int) -> Iterator[NodeRule]:
     needs = [one for one in mandatory if one.with_rsc in groups and PROMOTED not in (one.with_rsc_role, one.rsc_role)]
     if not needs:
         return
-    work = run(cib, now)
+    work = assign_nodes(cib, now)
     for need in needs:
         placed = [[leaf.assigned_to for leaf in child.leaves()] for child in work.by_id[need.with_rsc].children]
         used = {node.name for nodes in placed for node in nodes if node}

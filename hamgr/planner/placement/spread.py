@@ -24,7 +24,7 @@ from hamgr.cluster.node_rules import CLOSED, NodeRule
 from hamgr.cluster.ties import closing_circles
 from hamgr.cluster.tree import attributes_of, is_unique, numbers, tree
 from hamgr.planner.placement.node_bans import apply_node_rules
-from hamgr.scheduler.engine import run
+from hamgr.scheduler.engine import assign_nodes
 from hamgr.scheduler.unpack.status import read_options
 
 
@@ -127,7 +127,7 @@ def _assigned(cib: Cib, now: datetime | int) -> dict[str, dict[int | None, str]]
             for whole in clone.children
             if all(nodes := [leaf.assigned_to for leaf in whole.leaves()]) and nodes[0] is not None
         }
-        for clone in run(cib, now).resources
+        for clone in assign_nodes(cib, now).resources
         if clone.is_clone()
     }
 

@@ -1,4 +1,4 @@
-"""Moves the resource that a set's role must be with, when no instance of the set can go to it."""
+"""Moves the resource that a set's role must be with, when the set would otherwise lack a primary."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Clone, Colocation, Location
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.tree import tree, whole_of
-from hamgr.executor.sets import PROMOTED, Peer
+from hamgr.executor.sets import ALONE, FIT, PROMOTED, Peer
 from hamgr.planner.actions import has_task
 from hamgr.planner.draft import Draft
 from hamgr.scheduler.transition import Transition
 
 _PULL = INFINITY // 10  # above preferences and stickiness, below an operator's move
+_TIE_BREAK = 1
 
 
 def move_partners_to_a_replica(draft: Draft) -> None:
@@ -29,13 +30,20 @@ def move_partners_to_a_replica(draft: Draft) -> None:
             continue
         targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
         if targets and targets.isdisjoint(_find_next_nodes(draft, {sets[need.rsc]})):
-            _try_replicas(draft, partner.id, peers)
+            _try_replicas(draft, partner.id, peers, _PULL)
+        elif targets and _has_complete_replicas(peers):  # a promotion is faster than moving an instance to the partner
+            _try_replicas(draft, partner.id, peers, _TIE_BREAK)
 
 
-def _try_replicas(draft: Draft, partner: str, peers: Sequence[Peer]) -> None:
+def _has_complete_replicas(peers: Sequence[Peer]) -> bool:
+    scored = [peer for peer in peers if peer.score > 0]
+    return all(peer.score >= FIT and not peer.attributes.get(f"{ALONE}{peer.instance}") for peer in scored)
+
+
+def _try_replicas(draft: Draft, partner: str, peers: Sequence[Peer], score: int) -> None:
     plan = draft.plan
     for peer in sorted((peer for peer in peers if peer.score > 0 and not peer.lost), key=lambda peer: -peer.score):
-        pull = Location(f"role-partner-{partner}-on-{peer.node}", partner, node=peer.node, score=_PULL)
+        pull = Location(f"role-partner-{partner}-on-{peer.node}", partner, node=peer.node, score=score)
         cib = replace(plan.cib, constraints=(*plan.cib.constraints, pull))
         transition = draft.schedule(cib)
         if _has_primary(transition, peers) and _find_stopped(transition) <= _find_stopped(plan.transition):

@@ -70,7 +70,7 @@ _STEPS: Mapping[str, Callable[[Reason], str]] = {
     "for-the-role": lambda r: "a colocation wants the promoted role there, and no other instance is there",
     "hard-error": lambda r: "a hard error: its agent cannot run it there",
     "health": lambda r: f"the node's health ({r.data['constraint']})",
-    "location": lambda r: f"constraint {r.data['constraint']}",
+    "location": lambda r: str(r.data.get("why") or f"constraint {r.data['constraint']}"),
     "masked-probe-failure": lambda r: "a probe found that it cannot run there (not installed, or wrong parameters)",
     "migration-threshold": lambda r: "it has failed there as often as migration-threshold allows (then: hamgr cleanup)",
     "not-managed": lambda r: "it is not managed and runs there",
@@ -177,5 +177,5 @@ def _company(step: Reason) -> str:
 def _by(step: Reason) -> str:
     constraint = str(step.data["constraint"])
     if constraint.startswith("group:"):
-        return ", a member of its group"
+        return ", a member of its group" if "primary" in step.data else " (with the later members of the group)"
     return f" (constraint {constraint})"

@@ -11,15 +11,9 @@ from fixtures.leader_world import NODES, World, cluster_file
 from hamgr.cib import history
 from hamgr.cib.model import Location
 from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.taints import node_rules, tolerations_of
 from hamgr.planner.node_loss import find_successors
-from hamgr.planner.placement.node_bans import (
-    apply_node_rules,
-    is_ours,
-    kubelet_rules,
-    node_rules,
-    relax_bans,
-    tolerations_of,
-)
+from hamgr.planner.placement.node_bans import apply_node_rules, is_ours, kubelet_rules, relax_bans
 from hamgr.planner.stages import plan
 from hamgr.scheduler import schedule
 

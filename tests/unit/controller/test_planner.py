@@ -11,8 +11,10 @@ from fixtures.day_world import SetDay, file_with
 from fixtures.leader_world import FILE, NODES, World, cluster_file
 from fixtures.stepped_world import GROUP
 
+from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib import history
 from hamgr.cli import simulate, why
+from hamgr.cli.render.foresight import what_happens
 from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
@@ -35,10 +37,11 @@ def lose(snapshot, node):
     return snapshot.with_states([history.member_lost(snapshot.records.state(node))])
 
 
-def ask_why(world, monkeypatch, *arguments):
+def ask_why(world, monkeypatch, *arguments, findings=()):
+    live = replace(read_as_command(world), status=StatusDoc("test", findings=findings))
     monkeypatch.setattr(why, "target", lambda _ctx: None)
     monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None))
-    monkeypatch.setattr(why, "read_live", lambda _store: read_as_command(world))
+    monkeypatch.setattr(why, "read_live", lambda _store: live)
     return CliRunner().invoke(why.why, arguments, catch_exceptions=False).output
 
 
@@ -65,7 +68,41 @@ def test_new_node_is_previewed_as_fenced_only_if_it_is_not_alive():
 def test_preview_of_a_set_restarts_the_replica_first():
     day = settled("pair")
     seen = read_as_command(day).foresee(cluster_file(day.text.replace("set/m", "set/mm")))
-    assert [(line.action, line.resource) for line in seen.changes] == [("restart", "db:1"), ("restart", "db:0")]
+    steps = [f"{line.action} {line.resource}" for line in seen.changes if not line.resource.startswith("disk")]
+    assert steps == ["restart db:1", "demote db:0", "promote db:1", "move svc", "restart db:0"]
+
+
+def assert_preview_comes_true(day, text):
+    seen = read_as_command(day).foresee(cluster_file(text))
+    day.apply(text)
+    for _ in range(3):
+        day.rest()
+    assert seen.places == read_as_command(day).places()
+    return seen
+
+
+@pytest.mark.parametrize("base", ["pair", "three"])
+def test_preview_of_a_rolling_restart_names_the_dependents_of_the_switchover(base):
+    day = settled(base, "app", "colocation: {resource: app, with: svc}")
+    assert "app" in assert_preview_comes_true(day, day.text.replace("set/m", "set/mm")).interrupted
+
+
+@pytest.mark.parametrize("node", NODES)
+def test_preview_keeps_a_new_resource_off_a_cordoned_node(node):
+    day = settled("pair")
+    day.cordoned.add(node)
+    day.rest()
+    assert node not in assert_preview_comes_true(day, file_with("pair", "app")).places["app"]
+
+
+def test_preview_of_a_correction_includes_the_start_after_failures_are_cleared():
+    day = SetDay(file_with("group"))
+    for _ in NODES:
+        day.fails = "start"
+        day.until(lambda: not day.fails)
+    day.rest()
+    assert day.where("db") == []
+    assert "db" in assert_preview_comes_true(day, day.text.replace("set/m", "set/mm")).places
 
 
 def test_why_names_the_action_that_a_start_waits_for(monkeypatch):
@@ -77,12 +114,75 @@ def test_why_names_the_action_that_a_start_waits_for(monkeypatch):
     assert json.loads(ask_why(day, monkeypatch, "svc", "-o", "json"))["waiting"][0]["code"] == "action-running"
 
 
+def test_why_names_only_the_running_actions_that_matter(monkeypatch):
+    day = SetDay(file_with("group", "app"))
+    day.until(lambda: bool(day.ops("start", "app")))
+    day.end(*day.ops("start", "disk"))
+    day.advance()
+    assert len(day.leader.observe().activity.running) == 2
+    (wait,) = json.loads(ask_why(day, monkeypatch, "svc", "-o", "json"))["waiting"]
+    assert wait["reason"] == f"still running: the start of db on {day.where('disk')[0]}"
+    assert "waits: it has begun and not yet ended" in ask_why(day, monkeypatch, "db")
+
+
+def test_why_names_the_object_that_a_start_waits_for(monkeypatch):
+    day = SetDay(file_with("group"))
+    day.until(lambda: bool(day.ops("start", "disk")))
+    (start,) = day.ops("start", "disk")
+    day.executor.in_flight.remove(start)
+    day.leader.operation_ended(OpResult(start, Ocf.ERR_GENERIC, ExecStatus.DONE, "claim not found", waiting=True))
+    day.advance()
+    answer = ask_why(day, monkeypatch, "disk")
+    assert "start of disk waits: claim not found" in answer
+    assert "constraint" not in answer
+
+
+def test_why_names_a_cordon_and_no_constraint(monkeypatch):
+    day = settled("group")
+    day.cordoned.add(node := min(set(NODES) - set(day.where("db"))))
+    day.rest()
+    assert f"-INFINITY  node {node} is cordoned" in ask_why(day, monkeypatch, "db")
+
+
+def test_why_repeats_the_findings_about_the_resource_and_its_node(monkeypatch):
+    day = settled("group", "app")
+    findings = (
+        Finding("node-silent", "its node is silent", node=day.where("db")[0]),
+        Finding("no-failover", "its group cannot fail over", resource="a"),
+        Finding("resource-down", "another resource is down", resource="app", node=day.where("db")[0]),
+    )
+    answer = ask_why(day, monkeypatch, "db", findings=findings)
+    assert [finding.text in answer for finding in findings] == [True, True, False]
+
+
 def test_why_gives_a_member_the_scores_of_its_group(monkeypatch):
     day = settled("group", "location: {resource: a, node: n1, score: 50}")
     day.order("move", resource="a", node="n3", once=True)
     day.rest()
     (account,) = json.loads(ask_why(day, monkeypatch, "db", "-o", "json"))["why"]
     assert [each["score"] for each in account["candidates"] if each["node"] == "n1"] == ["50"]
+
+
+def test_why_gives_a_member_of_a_set_the_scores_of_its_instance(monkeypatch):
+    accounts = json.loads(ask_why(settled("pair"), monkeypatch, "a", "-o", "json"))["why"]
+    candidates = {account["resource"]: account["candidates"] for account in accounts}
+    assert candidates["db:0"] == candidates["disk:0"]
+
+
+@pytest.mark.parametrize("base", ["group", "pair"])
+def test_why_keeps_the_failures_of_a_later_member(monkeypatch, base):
+    day = settled(base, "threshold 1")
+    day.sick.add(*day.masters())
+    day.rest()
+    assert "as often as migration-threshold allows" in ask_why(day, monkeypatch, "db")
+
+
+def test_preview_of_a_set_numbers_its_instances():
+    day = settled("pair")
+    seen = read_as_command(day).foresee(cluster_file(day.text.replace("set/m", "set/mm")))
+    lines = what_happens(seen, {"svc": 10}, {}).splitlines()
+    assert (lines[0], lines[-1]) == ("  a restarts on n3 (instance 1)", "  a restarts on n2 (instance 0)")
+    assert "  svc moves from n2 to n3, down during the switchover" in lines
 
 
 def test_downtime_estimate_survives_a_reload():
@@ -106,6 +206,32 @@ def test_partner_of_the_role_leaves_a_node_where_all_instances_have_failed(more)
         day.sick.add(*day.masters())
         day.rest()
     assert [node for _, node in day.masters()] == day.where("app") == day.where("svc") != []
+
+
+WITH_APP = "pair", "app", "colocation: {resource: a, role: Promoted, with: app}"
+
+
+@pytest.mark.parametrize("fault", ["crash", "standby"])
+def test_displaced_partner_of_the_role_goes_to_the_replica(fault):
+    day = settled(*WITH_APP)
+    for on in (True, False):  # leaves n2 empty, which the scheduler prefers
+        day.order("standby", node="n2", on=on)
+        day.rest()
+    ((_, node),) = day.masters()
+    (replica,) = {each for each in day.truth if each[0].startswith("db")} - set(day.masters())
+    day.lose(node) if fault == "crash" else day.order("standby", node=node, on=True)
+    for _ in range(3):
+        day.rest()
+    assert (day.masters(), day.where("app")) == ([replica], [replica[1]])
+
+
+def test_preview_includes_the_promotion_beside_a_moved_partner():
+    day = settled(*WITH_APP)
+    (free,) = set(NODES) - {node for _, node in day.truth}
+    seen = assert_preview_comes_true(
+        day, file_with(*WITH_APP, f"location: {{resource: app, node: {free}, score: 9000}}")
+    )
+    assert list(seen.places["svc"]) == [free]
 
 
 def plan_without_edges(snapshot, monkeypatch):
