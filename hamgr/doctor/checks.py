@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeVar
 
 from hamgr.api.status import CRITICAL, Finding, some_of
 from hamgr.cib.instances import number_of
@@ -49,7 +49,7 @@ def check_rights(facts: Facts) -> Iterator[Finding]:
         yield Finding(RIGHTS_MISSING, text, CRITICAL)
 
 
-def check_etcd(facts: Facts | DaemonFacts) -> Iterator[Finding]:
+def check_etcd(facts: DaemonFacts) -> Iterator[Finding]:
     if facts.etcd_endpoints < _QUORUM_OF:
         text = (
             f"hamgrd knows {facts.etcd_endpoints} etcd endpoint(s), and nothing fails over while etcd is down. Run "
@@ -58,7 +58,7 @@ def check_etcd(facts: Facts | DaemonFacts) -> Iterator[Finding]:
         yield Finding("etcd-few-members", text)
 
 
-def check_heartbeats(facts: Facts | DaemonFacts) -> Iterator[Finding]:
+def check_heartbeats(facts: DaemonFacts) -> Iterator[Finding]:
     if facts.unheard:
         text = (
             f"the leader gets no heartbeats from {some_of(sorted(facts.unheard))}, so a crash there is detected only "
@@ -67,7 +67,7 @@ def check_heartbeats(facts: Facts | DaemonFacts) -> Iterator[Finding]:
         yield Finding("heartbeats-blocked", text)
 
 
-def check_members(facts: Facts | DaemonFacts) -> Iterator[Finding]:
+def check_members(facts: DaemonFacts) -> Iterator[Finding]:
     if len(facts.members) <= 1:
         text = "only one node runs hamgrd, so no leader is left if that node dies. Run hamgrd on three nodes or more"
         yield Finding("single-hamgrd", text, CRITICAL)
@@ -167,19 +167,25 @@ def check_load_balancers(facts: Facts) -> Iterator[Finding]:
             yield Finding("load-balancer-mode", text, resource=primitive.id)
 
 
-class Check(NamedTuple):
+F_contra = TypeVar("F_contra", bound=DaemonFacts, contravariant=True)
+
+
+class Check(NamedTuple, Generic[F_contra]):
     """in_status: False where the status reports the same from running pods, or the setup may be deliberate."""
 
     name: str
-    run: Callable[[Facts], Iterable[Finding]]
+    run: Callable[[F_contra], Iterable[Finding]]
     in_status: bool = True
 
 
-CHECKS = (
-    Check("rights", check_rights),
+DAEMON_CHECKS = (
     Check("etcd", check_etcd, in_status=False),
     Check("daemons", check_members, in_status=False),
     Check("heartbeats", check_heartbeats),
+)
+CHECKS: tuple[Check[Facts], ...] = (
+    Check("rights", check_rights),
+    *DAEMON_CHECKS,
     Check("volume types", check_volumes),
     Check("CSI drivers", check_drivers),
     Check("nodes and zones", check_zones, in_status=False),
@@ -187,4 +193,3 @@ CHECKS = (
     Check("Service selectors", check_selectors),
     Check("load balancers", check_load_balancers),
 )
-CHECKS_WITHOUT_KUBERNETES = {"etcd": check_etcd, "daemons": check_members, "heartbeats": check_heartbeats}

@@ -7,7 +7,6 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import NamedTuple
 
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cluster.footprint import holdings_of
@@ -64,8 +63,9 @@ def _find_attachers(kube: Kube) -> dict[str, frozenset[str]]:
     return dict(nodes)
 
 
-class DaemonFacts(NamedTuple):
-    """The fields of `Facts` that need no Kubernetes."""
+@dataclass(frozen=True)
+class DaemonFacts:
+    """members: the nodes that run hamgrd. unheard: those whose heartbeats have never reached the leader."""
 
     members: Collection[str]
     unheard: Collection[str]
@@ -73,17 +73,14 @@ class DaemonFacts(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Facts:
-    """members: the nodes that run hamgrd. unheard: those whose heartbeats have never reached the leader."""
+class Facts(DaemonFacts):
+    """Adds the cluster file, and what Kubernetes reports."""
 
     file: ClusterFile
     cib: Cib
     cache: Cache
     workloads: Mapping[Source, Obj]
     survey: Survey
-    members: Collection[str]
-    unheard: Collection[str]
-    etcd_endpoints: int
 
     @cached_property
     def applications(self) -> list[Primitive]:

@@ -15,13 +15,13 @@ from hamgr.executor.sets import UNPROMOTED, is_in_step
 
 
 def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
-    """Yield a row for each instance that runs a pod."""
+    """Yield a row for each instance that runs a pod or replicates data."""
     applications = {base_of(one.id) for one in primitives(cib) if holdings_of(one).has_pod}
     addresses = {leaf.id: leaf.address for leaf in status.leaves()}
     services = [(addresses[one.id], values_of(one)) for one in primitives(cib) if addresses.get(one.id)]
     attributes = {node.name: node.attributes for node in status.nodes}
     for top in status.resources:
-        for leaf in (leaf for leaf in top.leaves() if base_of(leaf.id) in applications):
+        for leaf in (leaf for leaf in top.leaves() if base_of(leaf.id) in applications or leaf.purpose == REPLICA):
             is_replica = leaf.role == UNPROMOTED
             wanted = (base_of(leaf.id), "unpromoted" if is_replica else "promoted")
             own = [address for address, p in services if (p.get("resource"), p.get("role", "promoted")) == wanted]

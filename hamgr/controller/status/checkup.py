@@ -23,7 +23,7 @@ from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.inquiry import read_workloads
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
-from hamgr.doctor.checks import CHECKS, CHECKS_WITHOUT_KUBERNETES, RIGHTS_MISSING
+from hamgr.doctor.checks import CHECKS, DAEMON_CHECKS, RIGHTS_MISSING
 from hamgr.doctor.facts import DaemonFacts, Facts, Survey, take_survey
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
@@ -65,8 +65,8 @@ class Checkup:
         """Run all checks on fresh facts. Raises KubeError."""
         cib, kube = file.to_live_cib(), self._deps.executor_deps.kube
         if kube is None:
-            daemons, checks = self._collect_daemon_facts(), CHECKS_WITHOUT_KUBERNETES.items()
-            return Diagnosis(tuple(CheckResult(name, tuple(check(daemons))) for name, check in checks))
+            daemons = self._collect_daemon_facts()
+            return Diagnosis(tuple(CheckResult(check.name, tuple(check.run(daemons))) for check in DAEMON_CHECKS))
         survey = self._take_survey(cib)
         facts = self._collect_facts(file, cib, {} if survey.missing_rights else read_workloads(kube, cib), survey)
         results = [CheckResult(check.name, tuple(check.run(facts))) for check in CHECKS]
@@ -92,7 +92,8 @@ class Checkup:
 
     def _collect_facts(self, file: ClusterFile, cib: Cib, workloads: Mapping[Source, Obj], survey: Survey) -> Facts:
         assert self._deps.cache is not None
-        return Facts(file, cib, self._deps.cache, workloads, survey, *self._collect_daemon_facts())
+        daemons = vars(self._collect_daemon_facts())
+        return Facts(**daemons, file=file, cib=cib, cache=self._deps.cache, workloads=workloads, survey=survey)
 
     def _collect_daemon_facts(self) -> DaemonFacts:
         deps, members = self._deps, tuple(self._parts.observations.members)

@@ -15,7 +15,7 @@ from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.kube.objects import ANNOTATION_PARKED, LABEL_CLUSTER, LABEL_RESOURCE
 from hamgr.planner.placement import node_bans, parked_marks
-from hamgr.scheduler.engine import run
+from hamgr.scheduler.engine import assign_nodes
 from hamgr.store.requests import Request
 
 
@@ -237,7 +237,7 @@ def test_whether_a_cordoned_node_is_needed_is_worked_out_beside_the_loop(
     world, node = World.serving(GROUP)
     monkeypatch.setattr(world.observations, "node_object", lambda name: {"spec": {"unschedulable": name in cordoned}})
     world.slow, asked = True, []
-    monkeypatch.setattr(node_bans, "run", lambda *about: asked.append(about) or run(*about))
+    monkeypatch.setattr(node_bans, "assign_nodes", lambda *about: asked.append(about) or assign_nodes(*about))
     world.lose(node)
     in_the_loop = 0
     for _ in range(20):

@@ -42,7 +42,7 @@ def make_facts(**changed):
     workload, empty = make_workload(), "cluster: a\nnodes: [n1, n2]\n"
     file = read_valid(add_group(empty, read_valid(empty, ""), workload, ["front"]), "")
     lent = {("default", "deployment/db"): workload.obj}
-    return Facts(file, file.to_live_cib(), SimpleNamespace(get=get), lent, Survey(), ("n1", "n2"), (), 3)
+    return Facts(("n1", "n2"), (), 3, file, file.to_live_cib(), SimpleNamespace(get=get), lent, Survey())
 
 
 def find_codes(facts):
