@@ -24,6 +24,7 @@ from hamgr.cli.waiting import until_rest
 from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.planner.preview import Foresight
+from hamgr.planner.snapshot import Snapshot
 from hamgr.store.revisions import Revision, current
 from hamgr.store.store import Store
 
@@ -72,6 +73,7 @@ class Preview:
     seen: Foresight | None = None
     happens: str = ""
     forgets: tuple[str, ...] = ()
+    snapshot: Snapshot | None = None  # the cluster before the change
 
     @property
     def interrupted(self) -> tuple[str, ...]:
@@ -131,7 +133,8 @@ def preview(store: Store, change: Change) -> Preview:
         return Preview(cluster_file, before, told)
     seen = live.foresee(cluster_file)
     forgets = live.overrides.beyond(live.overrides.of_configured(cluster_file.to_live_cib()))
-    return Preview(cluster_file, before, told, seen, what_happens(seen, live.usual_ms(), live.warm()), forgets)
+    happens = what_happens(seen, live.usual_ms(), live.warm())
+    return Preview(cluster_file, before, told, seen, happens, forgets, live.snapshot)
 
 
 def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT, wait_s: float | None = None) -> int:

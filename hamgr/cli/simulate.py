@@ -159,6 +159,8 @@ def _decide(options: Options) -> _Decision:
         raise CommandError("name one thing to simulate: a CIB.xml, a cluster file, or --live", Exit.USAGE)
     if options.with_file and not options.live:
         raise CommandError("--with FILE changes what --live simulates: add --live, or name the file alone", Exit.USAGE)
+    if options.file and options.file.endswith((".tgz", ".tar.gz")):
+        raise CommandError(f"{options.file} is an archive: unpack it, and name a file in snapshots/", Exit.CONFIG)
     now = _moment(options.at)
     if not options.file or options.file.endswith(".json"):
         return _plan(options, now)
