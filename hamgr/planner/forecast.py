@@ -14,7 +14,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cib.roles import PROMOTED
 from hamgr.executor.sets import attributes_of, without_attributes
-from hamgr.planner.result import Plan
+from hamgr.planner.result import Plan, Wait
 from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
 from hamgr.scheduler.simulator import execute
@@ -28,6 +28,7 @@ class Forecast:
     first: Plan
     changes: tuple[SummaryLine, ...]  # of all plans, in their order
     outcome: Cib
+    postponed: tuple[Wait, ...]  # what still waits in the end
 
 
 def forecast(snapshot: Snapshot) -> Forecast:
@@ -42,7 +43,7 @@ def forecast(snapshot: Snapshot) -> Forecast:
         if not (new := tuple(line for line in sequel.transition.summary if line not in current.transition.summary)):
             break
         current, changes, outcome = sequel, changes + new, _simulate(sequel, snapshot.now)
-    return Forecast(first, changes + current.later_restarts, outcome)
+    return Forecast(first, changes + current.later_restarts, outcome, current.postponed)
 
 
 def advance_snapshot(snapshot: Snapshot, outcome: Cib) -> Snapshot:

@@ -63,7 +63,7 @@ def foresee(snapshot: Snapshot) -> Foresight:
     interrupted = dict.fromkeys(str(one["whole"]) for one in told if "whole" in one and interrupts(one))
     in_turn = frozenset(_in_turn(first.cib, first.transition, snapshot.agents))
     there = places(course.outcome, snapshot.now)
-    return Foresight(changes, there, tuple(interrupted), tuple(told), in_turn, first.postponed, bool(first.checks))
+    return Foresight(changes, there, tuple(interrupted), tuple(told), in_turn, course.postponed, bool(first.checks))
 
 
 def _number_instance(line: SummaryLine, configured: Configured) -> dict[str, int | None]:

@@ -6,9 +6,11 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from hamgr.cib import history
+from hamgr.cib.directives import SuspendConstraint
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Clone, Colocation, Location
 from hamgr.cib.scores import INFINITY
+from hamgr.cluster.node_rules import CORDONED, TAINTED
 from hamgr.cluster.tree import tree, whole_of
 from hamgr.executor.sets import ALONE, FIT, PROMOTED, Peer
 from hamgr.planner.actions import has_task
@@ -31,8 +33,23 @@ def move_partners_to_a_replica(draft: Draft) -> None:
         targets = _find_next_nodes(draft, {part.id for part in tree(partner)})
         if targets and targets.isdisjoint(_find_next_nodes(draft, {sets[need.rsc]})):
             _try_replicas(draft, partner.id, peers, _PULL)
-        elif targets and _has_complete_replicas(peers):  # a promotion is faster than moving an instance to the partner
-            _try_replicas(draft, partner.id, peers, _TIE_BREAK)
+            if not _has_primary(draft.plan.transition, peers):
+                _try_cordoned_nodes(draft, need.rsc, peers, targets)
+        elif targets and _has_complete_replicas(peers):
+            score = (
+                _TIE_BREAK if _can_follow(draft.plan.transition, draft.get_peers(sets[need.rsc]), targets) else _PULL
+            )
+            _try_replicas(draft, partner.id, peers, score)
+
+
+def _can_follow(transition: Transition, peers: Sequence[Peer], targets: Collection[str]) -> bool:
+    """Return whether an instance is on its way to the partner while another one keeps running.
+
+    Then the partner's preferences hold, and only a tie is decided for the faster way: promoting a running replica.
+    """
+    starts = {action.resource for action in transition.actions if action.task == "start" and action.node in targets}
+    arrives = any(peer.instance in starts or (peer.node in targets and peer.score == 0) for peer in peers)
+    return arrives and any(peer.node and not peer.lost and not has_task(transition, "stop", [peer]) for peer in peers)
 
 
 def _has_complete_replicas(peers: Sequence[Peer]) -> bool:
@@ -49,6 +66,14 @@ def _try_replicas(draft: Draft, partner: str, peers: Sequence[Peer], score: int)
         if _has_primary(transition, peers) and _find_stopped(transition) <= _find_stopped(plan.transition):
             plan.cib, plan.transition = cib, transition
             return
+
+
+def _try_cordoned_nodes(draft: Draft, clone: str, peers: Sequence[Peer], targets: Collection[str]) -> None:
+    """Let an instance join a partner that cannot leave a cordoned or tainted node: availability comes first."""
+    rules = (rule for rule in draft.plan.records.rules if rule.resource == clone and rule.node in targets)
+    lifted = [SuspendConstraint(clone, rule.id, "role-partner") for rule in rules if rule.code in (CORDONED, TAINTED)]
+    if lifted and not any(peer.role == PROMOTED and not peer.lost for peer in peers):
+        draft.plan.cib, draft.plan.transition = draft.try_directives(lifted)
 
 
 def _has_primary(transition: Transition, peers: Sequence[Peer]) -> bool:

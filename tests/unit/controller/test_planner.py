@@ -13,17 +13,18 @@ from fixtures.stepped_world import GROUP
 
 from hamgr.api.status import Finding, StatusDoc
 from hamgr.cib import history
-from hamgr.cli import simulate, why
+from hamgr.cli import change, config, simulate, why
 from hamgr.cli.render.foresight import what_happens
 from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.masking import Mask, is_secret_name
-from hamgr.planner import codec, stages
+from hamgr.planner import codec, gitops, stages
 from hamgr.planner.published import ACTIVITY, read_activity
 from hamgr.planner.redaction import redact_snapshot
 from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
+from hamgr.store.revisions import Revision
 from hamgr.store.values import Entry
 
 
@@ -225,13 +226,49 @@ def test_displaced_partner_of_the_role_goes_to_the_replica(fault):
     assert (day.masters(), day.where("app")) == ([replica], [replica[1]])
 
 
+@pytest.mark.parametrize("cause", ["failure", "ban"])
+def test_partner_of_the_role_follows_it_to_a_replica_that_keeps_running(cause):
+    day = settled(*WITH_APP, "threshold 1")
+    (primary,) = day.masters()
+    (replica,) = {each for each in day.truth if each[0].startswith("db")} - {primary}
+    day.sick.add(primary) if cause == "failure" else day.order("ban", resource="a", node=primary[1], role="Promoted")
+    for _ in range(3):
+        day.rest()
+    assert (day.masters(), day.where("app"), day.blackout) == ([replica], [replica[1]], False)
+
+
+def test_cordon_gives_way_where_the_partner_of_the_role_must_run():
+    only_there = (f"location: {{resource: app, node: {node}, score: -INFINITY}}" for node in ("n1", "n3"))
+    day = SetDay(file_with(*WITH_APP, *only_there))
+    day.cordoned.add("n2")
+    for _ in range(3):
+        day.rest()
+    assert [node for _, node in day.masters()] == day.where("app") == ["n2"]
+
+
+def test_diff_asks_for_the_annotation_whenever_the_gitops_check_does(monkeypatch, tmp_path):
+    day = settled("pair")
+    text = file_with("pair", f"location: {{resource: a, node: {day.where('db:1')[0]}, score: -INFINITY}}")
+    (tmp_path / "new.yaml").write_text(text)
+    assert gitops.stopped_by(cluster_file(text), day.leader.observe()) == ["a"]
+    monkeypatch.setattr(config, "target", lambda _ctx: None)
+    monkeypatch.setattr(config, "open_store", lambda _target: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(config, "owner", lambda _store: "default/cluster")
+    monkeypatch.setattr(change, "require_name", lambda *_: None)
+    monkeypatch.setattr(change, "current", lambda _store: Revision(1, day.text))
+    monkeypatch.setattr(change, "read_live", lambda _store: read_as_command(day))
+    answer = CliRunner().invoke(config.diff, [str(tmp_path / "new.yaml")], catch_exceptions=False).output
+    assert gitops.fingerprint(text) in answer
+
+
 def test_preview_includes_the_promotion_beside_a_moved_partner():
     day = settled(*WITH_APP)
     (free,) = set(NODES) - {node for _, node in day.truth}
     seen = assert_preview_comes_true(
         day, file_with(*WITH_APP, f"location: {{resource: app, node: {free}, score: 9000}}")
     )
-    assert list(seen.places["svc"]) == [free]
+    assert (list(seen.places["svc"]), seen.postponed) == ([free], ())
+    assert "svc" in seen.interrupted
 
 
 def plan_without_edges(snapshot, monkeypatch):
