@@ -56,6 +56,7 @@ class TransitionActions:
         self._now = parts.now
         self._agents = parts.agents
         self._peers = parts.peers
+        self._executor = parts.executor
         self._recurring: dict[tuple[str, str, int, str], Result] = {}  # operation's identity: its record when it began
 
     def begin(self, run: TransitionRun, action: GraphAction) -> Effect | None:
@@ -92,6 +93,7 @@ class TransitionActions:
                 self._cluster_state.update(action.node, lambda s: history.clear_failures(s, action.history_id))
                 if self._cluster_state.state(action.node) != before:  # this transition still reckons with them
                     self._transitions.ask_again(f"the failures of {action.history_id} on {action.node} are cleared")
+                    self._repeat_monitors(action)
             case "rsc", "delete":
                 self._cluster_state.update(action.node, lambda s: history.forget_resource(s, action.history_id))
             case "rsc", "notify":
@@ -100,6 +102,12 @@ class TransitionActions:
                 rc = 7 if action.task == "monitor" and not action.interval_ms else 0
                 done = replace(self._record_of(run, action), status=history.DONE, rc=rc)
                 self._cluster_state.update(action.node, lambda state: history.record_result(state, done))
+
+    def _repeat_monitors(self, cleanup: GraphAction) -> None:
+        """Monitors report only changes, so a failure that expired before its recovery would count as healthy."""
+        for op in self._executor.recurring():
+            if (op.name, op.node) == (cleanup.entry, cleanup.node):
+                self._executor.report_again(op)
 
     def _is_done_at_once(self, action: GraphAction) -> bool:
         """There is nothing to run: a fencing device is the fencer's, and an agent without roles promotes nothing."""

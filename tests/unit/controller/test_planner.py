@@ -271,6 +271,19 @@ def test_preview_includes_the_promotion_beside_a_moved_partner():
     assert "svc" in seen.interrupted
 
 
+@pytest.mark.parametrize("base", ["group", "pair"])
+def test_failure_that_expires_before_its_recovery_is_still_recovered(base):
+    day = settled(base, "timeout 60s")
+    day.sick.add(*day.masters())
+    day.hold("stop svc")
+    day.time += 700
+    day.rest()
+    day.slow_ops.clear()
+    day.rest()
+    assert day.sick == set()
+    assert [node for _, node in day.masters()] == day.where("svc") != []
+
+
 def plan_without_edges(snapshot, monkeypatch):
     def drop_edges(draft):
         draft.plan.runnable = replace(draft.plan.runnable, edges=())
