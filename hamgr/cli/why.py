@@ -71,7 +71,8 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
         live.require_node(node)
     planned = plan(live.snapshot)
     work = run(planned.cib, live.now, explain=True)
-    found = [_explain_node_rules(account, planned.records.rules) for account in explain_placement(work, resource)]
+    placed = explain_placement(work, resource, keep_steps=output != TEXT)
+    found = [_explain_node_rules(account, planned.records.rules) for account in placed]
     names = {name for account in found for name in (account.resource, base_of(account.resource))}
     waits = [wait for wait in explain_waits(live.snapshot, planned) if wait.resource in names]
     findings = _select_findings(live.status, found, waits)
@@ -114,12 +115,17 @@ def _select_findings(status: StatusDoc, found: Sequence[Account], waits: Sequenc
     return [finding for finding in related if not any(wait.reason in finding.text for wait in waits)]
 
 
-def explain_placement(work: WorkingSet, resource: str) -> list[Account]:
-    """Return a resource's accounts. A group's first member chooses the node, so a later one gets that one's scores."""
+def explain_placement(work: WorkingSet, resource: str, *, keep_steps: bool = False) -> list[Account]:
+    """Return a resource's accounts. A group's first member chooses the node, so a later one gets that one's scores.
+
+    keep_steps: do not replace a member's steps if the first member is in the answer too.
+    """
     found = list(accounts(work, resource))
     for index, account in enumerate(found):
         group = work.by_id[account.resource].parent
         if group is None or group.variant != Variant.GROUP:
+            continue
+        if keep_steps and any(each.resource == group.children[0].id for each in found):
             continue
         first = accounts(work, group.children[0].id)[0]
         if account.next_node and account.next_node == first.next_node:
