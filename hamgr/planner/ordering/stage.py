@@ -12,6 +12,7 @@ from hamgr.cib.model import NodeState
 from hamgr.cluster.graph import following, reached
 from hamgr.cluster.ties import list_mandatory_orders
 from hamgr.cluster.tree import Configured
+from hamgr.executor.sets import PROMOTED, UNPROMOTED
 from hamgr.planner.actions import is_probe
 from hamgr.planner.draft import Draft
 from hamgr.planner.ordering.disks import list_disk_edges
@@ -23,8 +24,19 @@ def order_actions(draft: Draft) -> None:
     plan, configured, states = draft.plan, draft.configured, draft.plan.records.member_states
     transition = order_after_pending_starts(plan.cib, plan.transition, draft.schedule, configured.companions)
     edges = (*list_disk_edges(transition, states, configured), *_order_probes_before_promotions(transition, states))
-    transition = replace(transition, edges=(*transition.edges, *edges))
+    transition = replace(transition, edges=(*transition.edges, *edges, *_order_replica_stops(draft, transition)))
     plan.transition = replace(transition, edges=(*transition.edges, *_order_dependent_stops(transition, configured)))
+
+
+def _order_replica_stops(draft: Draft, transition: Transition) -> Iterator[tuple[int, int]]:
+    """Stop a healthy replica only after the first monitor of a primary that was unwatched, as in maintenance."""
+    dependent = {then for _, then in transition.edges}
+    for name in draft.find_sets("stop"):
+        roles = {(peer.instance, peer.node): peer.role for peer in draft.get_peers(name) if not peer.lost}
+        own = [(a, role) for a in transition.actions if (role := roles.get((a.resource, a.node)))]
+        monitors = (a.id for a, role in own if (a.task, role) == ("monitor", PROMOTED) and a.id not in dependent)
+        stops = (a.id for a, role in own if (a.task, role) == ("stop", UNPROMOTED) and draft.plan.records.is_sound(a))
+        yield from product(monitors, stops)
 
 
 def _order_dependent_stops(transition: Transition, configured: Configured) -> Iterator[tuple[int, int]]:

@@ -130,17 +130,21 @@ def replace_failed_primary(draft: Draft) -> None:
 
 
 def forbid_second_primary(draft: Draft) -> None:
-    """Promote nothing beside a primary that has failed and is blocked: the scheduler does not always count it."""
+    """Promote nothing beside a failed or removed primary that cannot be stopped: the scheduler does not count it."""
     plan, code = draft.plan, "primary-blocked"
     for peers in map(draft.get_peers, draft.find_sets("promote")):
         primary = _find_primary(peers)
         if primary is None or any(has_task(plan.transition, task, [primary]) for task in ("demote", "stop")):
             continue
         if history.awaits_stop(plan.records.state(primary.node), primary.instance):
-            plan.cib, plan.transition = draft.try_directives(_forbid((p for p in peers if p.role == UNPROMOTED), code))
-            reason = f"{primary.instance} has failed and stays promoted: no replica is promoted before `hamgr cleanup`"
-            plan.postponed += (Wait(code, primary.instance, "demote", primary.node, reason),)
-            plan.poll = True
+            reason = "has failed and stays promoted: no replica is promoted before `hamgr cleanup`"
+        elif primary.instance not in draft.configured.primitives:
+            reason = "is no longer configured, and stays promoted until it is managed again"
+        else:
+            continue
+        plan.cib, plan.transition = draft.try_directives(_forbid((p for p in peers if p.role == UNPROMOTED), code))
+        plan.postponed += (Wait(code, primary.instance, "demote", primary.node, f"{primary.instance} {reason}"),)
+        plan.poll = True
 
 
 def find_resting_sets(draft: Draft) -> frozenset[str]:

@@ -27,7 +27,7 @@ from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (2310, 600039, 610472)
+HAVE_FAILED = (2310, 600039, 610472, 610513, 610684, 610914, 610996)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the cause is still being computed", "no constraint excludes it")
@@ -193,6 +193,8 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
         harmless = ("cleanup", "refresh", "leader", "lag", "broken", "refuses", "fails", "clone-max: 3", "reseed")
         aside = ("standby", "crash", "cordon", "sick", "gone", "disable app", "restart app", "ban", "maintenance")
         others = {c for c in causes if c.startswith(aside) and not any(it in c for it in (node, name, "all but"))}
+        if "threshold 1" in features and any(f.startswith("colocation: {resource: app") for f in features):
+            others -= {"sick app", "gone app"}  # banned by its failure, a critical dependent moves the role
         is_plain = not undo.keys() & {"locate a", f"cordon {node}"} and not any("refused" in t for t in day.trace)
         touched = any(line.startswith((f"demote {name}@", f"stop {name}@")) for line in lines)
         if is_plain and touched and not is_due and all(c.startswith(harmless) or c in others for c in causes):
