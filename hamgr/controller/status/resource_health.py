@@ -46,13 +46,20 @@ def of_resource(resource: ResourceStatus, doc: StatusDoc, insight: Insight) -> I
         yield _being_probed(resource)
     elif down:
         yield _down(resource, down, doc, insight)
-    if resource.promotable and runs_at_all(resource) and not has_promoted(resource):
+    if resource.promotable and runs_at_all(resource) and not has_promoted(_with_orphans(resource, doc)):
         yield _unpromoted(resource, doc, insight)
     for leaf in primitives(resource):
         if not is_down(leaf):
             yield from _of_what_runs(leaf, doc, insight)
     yield from _of_stranded(resource, insight, doc.bans)
     yield from _left_alone(resource, doc)
+
+
+def _with_orphans(clone: ResourceStatus, doc: StatusDoc) -> ResourceStatus:
+    """Return a clone with its instances beyond clone-max, which the status lists separately."""
+    members = {base_of(leaf.id) for leaf in primitives(clone)}
+    orphans = (each for each in doc.resources if each.orphaned and base_of(each.id) in members)
+    return replace(clone, children=(*clone.children, *orphans))
 
 
 def _being_probed(top: ResourceStatus) -> Lasting:
