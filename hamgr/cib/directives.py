@@ -33,6 +33,15 @@ class ForbidPromotion:
 
 
 @dataclass(frozen=True, slots=True)
+class KeepFailure:
+    """Do not let `failure-timeout` expire the failure of a managed instance on this node."""
+
+    resource: str
+    node: str
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
 class KeepPrimary:
     """Let a set's primary keep its role against mandatory colocations, unless the other resource runs nowhere."""
 
@@ -73,5 +82,12 @@ class SpreadReplicas:
 
 
 Directive = (
-    BlockOnFailure | DeferRestart | ForbidPromotion | KeepPrimary | PassFence | SuspendConstraint | SpreadReplicas
+    BlockOnFailure
+    | DeferRestart
+    | ForbidPromotion
+    | KeepFailure
+    | KeepPrimary
+    | PassFence
+    | SuspendConstraint
+    | SpreadReplicas
 )

@@ -104,7 +104,7 @@ class TransitionActions:
                 self._cluster_state.update(action.node, lambda state: history.record_result(state, done))
 
     def _repeat_monitors(self, cleanup: GraphAction) -> None:
-        """Monitors report only changes, so a failure that expired before its recovery would count as healthy."""
+        """Monitors report only changes, so an unmanaged instance whose failure expired would count as healthy."""
         for op in self._executor.recurring():
             if (op.name, op.node) == (cleanup.entry, cleanup.node):
                 self._executor.report_again(op)

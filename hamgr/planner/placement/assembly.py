@@ -11,6 +11,7 @@ from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.records import Records
 from hamgr.cluster.removal import in_standby, kept, leaving
+from hamgr.planner.placement.containment import keep_unrecovered_failures
 from hamgr.planner.placement.node_bans import apply_node_rules
 from hamgr.planner.placement.parked_marks import add_mark_locations
 from hamgr.planner.placement.spread import spread_replicas
@@ -36,5 +37,5 @@ class Assembler:
         )
         states = tuple(records.states[node.name] for node in cib.nodes if node.name in records.states)
         cib = replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=self._leader)
-        cib = add_mark_locations(cib)
+        cib = add_mark_locations(replace(cib, directives=(*cib.directives, *keep_unrecovered_failures(states))))
         return spread_replicas(apply_node_rules(cib, rules) if rules else cib, rules)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 
 from hamgr.backoff import doubled
 from hamgr.cib import history
+from hamgr.cib.directives import KeepFailure
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState, OpRecord, ResourceHistory
 from hamgr.cluster.footprint import Holdings, holdings_of
@@ -33,6 +34,14 @@ def find_failures(state: NodeState) -> Iterator[tuple[ResourceHistory, OpRecord]
         for op in entry.ops:
             if op.is_last_failure and _is_open(entry, op):
                 yield entry, op
+
+
+def keep_unrecovered_failures(states: Iterable[NodeState]) -> Iterator[KeepFailure]:
+    """A failure that expired before its stop would make the instance count as healthy. A failed stop may expire."""
+    for state in states:
+        for entry, failure in find_failures(state):
+            if failure.operation != "stop" and history.awaits_stop(state, entry.id):
+                yield KeepFailure(entry.id, state.name, "not-recovered")
 
 
 def _is_open(entry: ResourceHistory, failure: OpRecord) -> bool:

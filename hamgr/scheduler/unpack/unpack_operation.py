@@ -170,7 +170,8 @@ def _check_expiry(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> 
     if timeout <= 0 and not last_failure:
         return False
     expired, unexpired_count = False, 0
-    if timeout > 0 and op.last_rc_change > 0:
+    is_kept = (rsc.history_id, node.name) in work.directives.kept_failures and rsc.managed and not node.maintenance
+    if timeout > 0 and op.last_rc_change > 0 and not is_kept:
         if work.now >= op.last_rc_change + timeout and not _timeout_does_not_apply(work, rsc, op):
             expired = True
         unexpired_count, _ = failures.fail_count(work, rsc, node, effective=True, record=op)

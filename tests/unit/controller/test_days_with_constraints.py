@@ -27,7 +27,7 @@ from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (2310, 600039, 610472, 610513, 610684, 610914, 610996)
+HAVE_FAILED = (2310, 600039, 610472, 610513, 610684, 610914, 610996, 620031, 620465)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the cause is still being computed", "no constraint excludes it")
@@ -182,7 +182,8 @@ def complaints(day: SetDay, features: list[str], undo: dict[str, object], since:
     is_due = any(line.startswith(("-- template", "-- restart a", "-- reseed")) for line in day.trace)
     is_drawn = any(line.startswith(("-- move", "-- cordon", "-- unmanage", "-- maintenance")) for line in day.trace)
     allowed += is_due + (is_drawn or any(feature.startswith(DRAWS) for feature in features))  # there and back
-    found += ["all were stopped"] if day.blackout and not is_due and not undo.keys() & STOPS else []
+    was_requested = undo.keys() & STOPS or {"disable a", "disable db"}.intersection(causes)  # even if undone since
+    found += ["all were stopped"] if day.blackout and not is_due and not was_requested else []
     day.blackout = False
     done = Counter(line.partition("@")[0] for line in lines if line.startswith(("start", "promote")))
     done["promote"] = sum(count for what, count in done.items() if what.startswith("promote db:"))

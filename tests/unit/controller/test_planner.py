@@ -284,6 +284,18 @@ def test_failure_that_expires_before_its_recovery_is_still_recovered(base):
     assert [node for _, node in day.masters()] == day.where("svc") != []
 
 
+def test_failure_that_expires_while_unmanaged_is_recovered_afterwards():
+    day = settled("group", "timeout 60s")
+    day.order("managed", resource="a", on=False)
+    day.sick.add(*day.masters())
+    day.rest()
+    day.time += 700
+    day.rest()
+    day.order("managed", resource="a", on=True)
+    day.rest()
+    assert day.sick == set()
+
+
 def plan_without_edges(snapshot, monkeypatch):
     def drop_edges(draft):
         draft.plan.runnable = replace(draft.plan.runnable, edges=())
