@@ -34,10 +34,12 @@ class ForbidPromotion:
 
 @dataclass(frozen=True, slots=True)
 class KeepFailure:
-    """Do not let `failure-timeout` expire the failure of a managed instance on this node."""
+    """Do not let `failure-timeout` expire this operation's failure, if the instance is managed and must stop for it."""
 
     resource: str
     node: str
+    operation: str
+    interval_ms: int
     reason: str
 
 

@@ -41,7 +41,7 @@ def keep_unrecovered_failures(states: Iterable[NodeState]) -> Iterator[KeepFailu
     for state in states:
         for entry, failure in find_failures(state):
             if failure.operation != "stop" and history.awaits_stop(state, entry.id):
-                yield KeepFailure(entry.id, state.name, "not-recovered")
+                yield KeepFailure(entry.id, state.name, failure.operation, failure.interval_ms, "not-recovered")
 
 
 def _is_open(entry: ResourceHistory, failure: OpRecord) -> bool:

@@ -12,7 +12,7 @@ class Directives:
         self.block_on_failure = {(d.resource, d.node) for d in given if isinstance(d, kinds.BlockOnFailure)}
         self.deferred_restarts = {(d.resource, d.node) for d in given if isinstance(d, kinds.DeferRestart)}
         self.forbidden_promotions = {(d.resource, d.node) for d in given if isinstance(d, kinds.ForbidPromotion)}
-        self.kept_failures = {(d.resource, d.node) for d in given if isinstance(d, kinds.KeepFailure)}
+        self.kept_failures = {(d.resource, d.node): d for d in given if isinstance(d, kinds.KeepFailure)}
         self.kept_primaries = {d.resource for d in given if isinstance(d, kinds.KeepPrimary)}
         self.suspended_constraints = {d.constraint for d in given if isinstance(d, kinds.SuspendConstraint)}
         self.replicas_per_node = {d.resource: d.per_node for d in given if isinstance(d, kinds.SpreadReplicas)}

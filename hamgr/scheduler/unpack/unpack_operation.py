@@ -6,6 +6,7 @@ those that ``failure-timeout`` lets the cluster forget left out.
 
 from __future__ import annotations
 
+from hamgr.cib.directives import KeepFailure
 from hamgr.cib.model import OpRecord
 from hamgr.cib.scores import INFINITY
 from hamgr.scheduler.actions import digest_check, failures, fencing, remote_connections, resource_actions
@@ -134,7 +135,14 @@ def _failure(work: WorkingSet, unpacked: UnpackedOperations, op: OpRecord, rc: i
         node_scores.ban_everywhere(work, _ban_target(rsc), "fatal-error")
 
 
-def _on_fail_of(work: WorkingSet, rsc: Resource, op: OpRecord) -> tuple[int, int]:
+def _keeps_failure(work: WorkingSet, rsc: Resource, node: Node) -> bool:
+    failure = work.directives.kept_failures.get((rsc.history_id, node.name))
+    if failure is None or not rsc.managed or node.maintenance:
+        return False
+    return _on_fail_of(work, rsc, failure)[0] not in (OnFail.IGNORE, OnFail.DEMOTE, OnFail.BLOCK, OnFail.FENCE)
+
+
+def _on_fail_of(work: WorkingSet, rsc: Resource, op: OpRecord | KeepFailure) -> tuple[int, int]:
     config = operations.find_op(rsc, op.operation, op.interval_ms)
     meta = operations.op_meta(work, rsc, config, op.operation, op.interval_ms)
     return operations.on_fail(work, rsc, config, meta, op.operation, op.interval_ms)
@@ -170,8 +178,7 @@ def _check_expiry(work: WorkingSet, rsc: Resource, node: Node, op: OpRecord) -> 
     if timeout <= 0 and not last_failure:
         return False
     expired, unexpired_count = False, 0
-    is_kept = (rsc.history_id, node.name) in work.directives.kept_failures and rsc.managed and not node.maintenance
-    if timeout > 0 and op.last_rc_change > 0 and not is_kept:
+    if timeout > 0 and op.last_rc_change > 0 and not _keeps_failure(work, rsc, node):
         if work.now >= op.last_rc_change + timeout and not _timeout_does_not_apply(work, rsc, op):
             expired = True
         unexpired_count, _ = failures.fail_count(work, rsc, node, effective=True, record=op)

@@ -296,6 +296,19 @@ def test_failure_that_expires_while_unmanaged_is_recovered_afterwards():
     assert day.sick == set()
 
 
+def test_failure_that_needs_no_stop_still_expires():
+    monitors = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: demote}, {interval: 2s}]}"
+    day = SetDay(file_with("pair", "timeout 60s").replace("{id: db,", f"{{id: db, {monitors},"))
+    day.rest()
+    ((name, node),) = day.masters()
+    day.fail(name, Ocf.FAILED_PROMOTED)
+    day.rest()
+    assert history.fail_counts(day.cluster_state.state(node))
+    day.time += 700
+    day.rest()
+    assert not history.fail_counts(day.cluster_state.state(node))
+
+
 def plan_without_edges(snapshot, monkeypatch):
     def drop_edges(draft):
         draft.plan.runnable = replace(draft.plan.runnable, edges=())
