@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
+from fixtures.waiting import wait_until
 from hamgr_sandbox.cli import _tell, sandbox
 from hamgr_sandbox.cluster import Sandbox
 
@@ -112,6 +113,7 @@ def test_a_session_with_a_sandbox(tmp_path: Path) -> None:
         assert run(directory, "kill", "nobody").exit_code == Exit.NO_OBJECT
         assert run(directory, "logs", "nobody").exit_code == Exit.NO_OBJECT
         assert run(directory, "start", "n1").exit_code == 0
+        wait_until(lambda: "kubelet" in Sandbox(directory).host("n1").services())  # `start` returns at once
         assert run(directory, "kill", "kubelet@n1", "--stay-down").exit_code == 0
         assert "kubelet is down" in run(directory, "status").output
         assert run(directory, "start", "kubelet@n1").exit_code == 0
