@@ -11,7 +11,6 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import NodeState
 from hamgr.cluster.graph import following, reached
 from hamgr.cluster.ties import list_mandatory_orders
-from hamgr.cluster.tree import Configured
 from hamgr.executor.sets import PROMOTED, UNPROMOTED
 from hamgr.planner.actions import is_probe
 from hamgr.planner.draft import Draft
@@ -25,7 +24,7 @@ def order_actions(draft: Draft) -> None:
     transition = order_after_pending_starts(plan.cib, plan.transition, draft.schedule, configured.companions)
     edges = (*list_disk_edges(transition, states, configured), *_order_probes_before_promotions(transition, states))
     transition = replace(transition, edges=(*transition.edges, *edges, *_order_replica_stops(draft, transition)))
-    plan.transition = replace(transition, edges=(*transition.edges, *_order_dependent_stops(transition, configured)))
+    plan.transition = replace(transition, edges=(*transition.edges, *_order_dependent_stops(draft, transition)))
 
 
 def _order_replica_stops(draft: Draft, transition: Transition) -> Iterator[tuple[int, int]]:
@@ -39,17 +38,21 @@ def _order_replica_stops(draft: Draft, transition: Transition) -> Iterator[tuple
         yield from product(monitors, stops)
 
 
-def _order_dependent_stops(transition: Transition, configured: Configured) -> Iterator[tuple[int, int]]:
-    """Stop a group after its dependents. The scheduler drops these edges when another dependent is blocked."""
+def _order_dependent_stops(draft: Draft, transition: Transition) -> Iterator[tuple[int, int]]:
+    """Stop a group, or a whole clone, after its dependents. The scheduler drops these edges beside a blocked action."""
     stops = [action for action in transition.actions if (action.kind, action.task) == ("rsc", "stop")]
     if not stops:
         return
     after = following(transition.edges)
-    for order, firsts, thens in list_mandatory_orders(configured.cib):
+    stopped = {(stop.entry, stop.node) for stop in stops}
+    for order, firsts, thens in list_mandatory_orders(draft.configured.cib):
         if order.symmetrical is False or (order.first_action, order.then_action) != ("start", "start"):
             continue
         dependents = [stop.id for stop in stops if base_of(stop.resource) in thens]
-        needed = [stop.id for stop in stops if stop.resource in firsts and stop.resource not in configured.clones]
+        peers = (peer for name in firsts for peer in draft.get_peers(name) if peer.node and not peer.lost)
+        staying = {base_of(peer.instance) for peer in peers if (peer.instance, peer.node) not in stopped}
+        ending = set(firsts) - staying
+        needed = [stop.id for stop in stops if base_of(stop.resource) in ending]
         for early, late in product(dependents, needed):
             if late not in reached(after, [early]) and early not in reached(after, [late]):
                 after[early].append(late)
