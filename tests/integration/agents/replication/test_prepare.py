@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -88,7 +89,8 @@ def donor(
         stderr=(database.home / "donor.log").open("wb"),
     )
     try:
-        wait_until(lambda: f":{port:04X} " in Path("/proc/net/tcp").read_text() + Path("/proc/net/tcp6").read_text())
+        listening = re.compile(f":{port:04X} 0+:0000 0A ")  # an earlier user of the port may linger in TIME_WAIT
+        wait_until(lambda: any(listening.search(Path("/proc/net", name).read_text()) for name in ("tcp", "tcp6")))
         yield f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     finally:
         process.terminate()
