@@ -12,6 +12,7 @@ from hamgr.planner.admission.cancellation import find_cancelled_starts
 from hamgr.planner.admission.probes import defer_until_probed
 from hamgr.planner.admission.promotions import promote_first
 from hamgr.planner.admission.replacements import defer_starts, find_starts_to_check, identify_check
+from hamgr.planner.admission.resumed_starts import find_unready_starts
 from hamgr.planner.admission.running import defer_conflicts, find_busy, find_tied_to_unprobed
 from hamgr.planner.admission.successors import find_switchovers_to_check
 from hamgr.planner.admission.switchover import order_monitors_after_clients
@@ -79,6 +80,11 @@ def wait_for_running_actions(draft: Draft) -> None:
     narrow(plan, defer_conflicts(plan.runnable, busy), ACTION_RUNNING, f"still running: {some_of(causes)}")
 
 
+def wait_for_prerequisites(draft: Draft) -> None:
+    for start, missing in list(find_unready_starts(draft)):
+        narrow(draft.plan, defer_starts(draft.plan.runnable, [start]), "order-unmet", f"{missing} must start first")
+
+
 def wait_for_start_checks(draft: Draft) -> None:
     plan, results = draft.plan, draft.activity.start_checks
     plan.checks = tuple(find_starts_to_check(draft))
@@ -120,6 +126,7 @@ RULES: tuple[Callable[[Draft], None], ...] = (
     wait_for_probes,
     wait_for_promotions,
     wait_for_running_actions,
+    wait_for_prerequisites,
     wait_for_start_checks,
     wait_for_switchover_checks,
     keep_serving,
