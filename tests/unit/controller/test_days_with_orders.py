@@ -29,7 +29,7 @@ from hamgr.fencer.records import FenceRecord
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (103, 507, 150081, 600149, 620170, 620396)
+HAVE_FAILED = (103, 507, 150081, 600149, 620170, 620396, 620479)
 MEMBERS = "[{id: X1, agent: dummy}, {id: X2, agent: dummy}]"
 SHAPES = {
     "primitive": "{id: X, agent: dummy}",
