@@ -13,7 +13,7 @@ from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
-from hamgr.kube.nodes import drivers_of
+from hamgr.kube.nodes import drivers_of, get_restrictions
 from hamgr.planner.placement.containment import find_backed_off
 from hamgr.planner.placement.evacuation import find_evacuations
 from hamgr.planner.placement.node_bans import fence_rules, kubelet_rules
@@ -44,8 +44,7 @@ class StartRules:
         """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
         kubelet or a CSI driver has ceased to work, or works again."""
         nodes = self._node_objects()
-        seen = {name: (obj.get("spec") or {}) for name, obj in nodes.items()}
-        kept_off = {name: (bool(spec.get("unschedulable")), spec.get("taints")) for name, spec in seen.items()}
+        kept_off = {name: get_restrictions(obj) for name, obj in nodes.items()}
         if self._kept_off is not None and kept_off != self._kept_off:
             why = "a node was cordoned, uncordoned, tainted or deleted in Kubernetes"
             self._transitions.reschedule(why)
