@@ -52,7 +52,16 @@ class Foresight:
     @property
     def fenced(self) -> tuple[str, ...]:
         """The nodes that would be fenced."""
-        return tuple(line.node for line in self.changes if line.task)
+        return _list_fence_targets(self.changes)
+
+
+def foresee_fences(snapshot: Snapshot) -> tuple[str, ...]:
+    """Return the nodes that would be fenced. One plan suffices, because successful actions cause no fence."""
+    return _list_fence_targets(plan(snapshot).transition.summary)
+
+
+def _list_fence_targets(changes: Sequence[SummaryLine]) -> tuple[str, ...]:
+    return tuple(line.node for line in changes if line.task)
 
 
 def foresee(snapshot: Snapshot) -> Foresight:

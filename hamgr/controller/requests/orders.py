@@ -19,7 +19,17 @@ from hamgr.cluster.state import ClusterState
 from hamgr.cluster.ties import in_line_with, with_master_of
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.transition.current import Transitions
-from hamgr.planner.preview import Foresight, explain_resource, foresee, obstacle, parts, places, roles_of, runs
+from hamgr.planner.preview import (
+    Foresight,
+    explain_resource,
+    foresee,
+    foresee_fences,
+    obstacle,
+    parts,
+    places,
+    roles_of,
+    runs,
+)
 from hamgr.planner.snapshot import Snapshot
 
 _KEPT_BY_HAMGR = ("fail-count-", "last-failure-", "parked-", "restart-", "shutdown", "terminate")
@@ -105,7 +115,7 @@ class Orders:
         """Raises Refusal while a node has to be fenced: nothing is started before that, so what is stopped now stays
         down for as long as it takes, and that may be until a person comes."""
         cib, now = self._cib(), int(self._now())
-        if runs(cib, resource, now) and (fenced := foresee(self._observe()).fenced):
+        if runs(cib, resource, now) and (fenced := foresee_fences(self._observe())):
             text = f"{resource} would be down until {' and '.join(fenced)} has been fenced. Nothing was changed"
             raise Refusal(f"{text}: try again after that; {advice}", Exit.UNAVAILABLE)
 
