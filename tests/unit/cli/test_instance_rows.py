@@ -3,7 +3,7 @@
 import pytest
 from fixtures.leader_world import REGISTRY
 
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.api.status import REPLICA, NodeStatus, ResourceStatus, StatusDoc
 from hamgr.cli.render.instances import list_instances
 from hamgr.clusterfile.load import load_yaml
 
@@ -22,3 +22,13 @@ def test_an_instance_on_a_lost_node_is_unclean(lost, expected):
     status = StatusDoc("shop", nodes=nodes, resources=(ResourceStatus("db", role="Started", nodes=("n1",)),))
     (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
     assert (row["role"], row["failover"]) == expected
+
+
+def test_a_resource_without_a_pod_is_listed_only_if_it_replicates_data():
+    resources = (
+        ResourceStatus("address", role="Started", nodes=("n1",)),
+        ResourceStatus("store:0", role="Promoted", nodes=("n1",), purpose=REPLICA),
+    )
+    status = StatusDoc("shop", nodes=(NodeStatus("n1", online=True),), resources=resources)
+    (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
+    assert (row["instance"], row["role"], row["node"]) == ("store:0", "Promoted", "n1")

@@ -291,3 +291,8 @@ def test_live_without_etcd_is_unavailable(monkeypatch: pytest.MonkeyPatch, capsy
     monkeypatch.setenv("HAMGR_ETCD_ENDPOINTS", "http://127.0.0.1:1")
     assert main(["--live"]) == 69
     assert "etcd" in capsys.readouterr().err
+
+
+def test_a_report_archive_is_refused_with_a_hint(capsys):
+    assert main(["report.tar.gz"]) == 78
+    assert "unpack it, and name a file in snapshots/" in capsys.readouterr().err
