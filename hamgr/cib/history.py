@@ -14,7 +14,7 @@ from hamgr.cib.scores import INFINITY
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
+    from collections.abc import Callable, Collection, Iterable, Mapping
     from typing import Any
 
 # Execution statuses (Pacemaker's PCMK_EXEC_*).
@@ -329,6 +329,11 @@ def is_being_stopped(entry: ResourceHistory) -> bool:
 def is_being_started(entry: ResourceHistory) -> bool:
     """The same of a start."""
     return _is_under_way(entry, ("start",))
+
+
+def find_pending_starts(states: Iterable[NodeState]) -> set[tuple[str, str]]:
+    """Return the instance and node of each start that has begun and has no result on record."""
+    return {(entry.id, state.name) for state in states for entry in state.resources if is_being_started(entry)}
 
 
 def _is_under_way(entry: ResourceHistory, tasks: Collection[str] = ()) -> bool:

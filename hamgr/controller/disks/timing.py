@@ -13,6 +13,7 @@ from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import PV, PVC, Obj, is_terminating, uid_of
+from hamgr.kube.volumes import attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
 
 
@@ -32,9 +33,9 @@ class DiskTiming:
         if change == "DELETED":
             self._finish(attachment, DETACH)
         elif is_terminating(attachment):
-            if old is not None and not is_terminating(old) and _is_attached(old):
+            if old is not None and not is_terminating(old) and attachment_of(old).attached:
                 self._begun[uid] = DETACH, now
-        elif _is_attached(attachment):
+        elif attachment_of(attachment).attached:
             self._finish(attachment, ATTACH)
         elif old is None:
             self._begun[uid] = ATTACH, now
@@ -69,10 +70,6 @@ class DiskTiming:
         if (file := self._parts.cluster.file) is not None:
             for text in describe_slow_storage(file.fencing, self.estimate().values()):
                 yield Finding("slow-storage", text)
-
-
-def _is_attached(attachment: Obj) -> bool:
-    return bool((attachment.get("status") or {}).get("attached"))
 
 
 def _find_driver(cache: Cache, namespace: str, claim: str) -> str:

@@ -16,12 +16,12 @@ from hamgr.scheduler.transition import GraphAction
 
 def find_unready_starts(draft: Draft) -> Iterator[tuple[GraphAction, str]]:
     """Yield each such start, with a prerequisite that is neither active nor about to start."""
-    entries = [(entry, state.name) for state in draft.plan.records.member_states for entry in state.resources]
-    pending = {(entry.id, node) for entry, node in entries if history.is_being_started(entry)}
+    states = draft.plan.records.member_states
+    pending = history.find_pending_starts(states)
     starts = [action for action in draft.plan.runnable.actions if (action.kind, action.task) == ("rsc", "start")]
     if not (resumed := [start for start in starts if (start.entry, start.node) in pending]):
         return
-    available = {base_of(entry.id) for entry, _ in entries if history.is_active(entry)}
+    available = {base_of(entry.id) for state in states for entry in state.resources if history.is_active(entry)}
     available |= {base_of(start.resource) for start in starts}
     for order, firsts, thens in list_mandatory_orders(draft.configured.cib):
         missing = [name for name in firsts if name not in available]

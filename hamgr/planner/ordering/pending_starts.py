@@ -29,7 +29,7 @@ def order_after_pending_starts(
     cib: what the transition is the answer to. It has each unfinished start once more. schedule: asks the scheduler.
     companions: the members of an instance's group.
     """
-    pending = {(e.id, state.name) for state in cib.node_states for e in state.resources if history.is_being_started(e)}
+    pending = history.find_pending_starts(cib.node_states)
     ups = [action for action in transition.actions if action.kind == "rsc" and action.task in ("start", "promote")]
     unfinished = [action for action in ups if action.task == "start" and (action.entry, action.node) in pending]
     absent = {(member, node) for name, node in pending for member in (name, *companions(name))}

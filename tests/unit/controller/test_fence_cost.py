@@ -33,9 +33,9 @@ def serve(more="", driver="d"):
 
 
 def move_disk(world, detach_s, attach_s):
-    new = {"metadata": {"uid": "u"}, "spec": {"attacher": "d"}}
+    new = {"metadata": {"name": "va", "uid": "u"}, "spec": {"attacher": "d", "nodeName": "n1"}}
     attached = new | {"status": {"attached": True}}
-    leaving = attached | {"metadata": {"uid": "u", "deletionTimestamp": "now"}}
+    leaving = attached | {"metadata": new["metadata"] | {"deletionTimestamp": "now"}}
     changes = [("ADDED", new, attach_s), ("MODIFIED", attached, 60), ("MODIFIED", leaving, detach_s)]
     old = None
     for change, attachment, lasts_s in [*changes, ("DELETED", leaving, 0)]:
