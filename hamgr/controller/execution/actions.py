@@ -25,6 +25,7 @@ from hamgr.controller.transition.last_start import (
     STARTS,
     as_started,
     has_default_start_timeout,
+    keep_running_params,
     started_with,
     timeout_ms,
 )
@@ -154,7 +155,8 @@ class TransitionActions:
 
     def operation(self, run: TransitionRun, action: GraphAction) -> Op:
         """An action as the executor takes it: what ends an instance by what is on record of its start."""
-        started = history.last_start(self._cluster_state.state(action.node), action.entry)
+        state = self._cluster_state.state(action.node)
+        started = history.last_start(state, action.entry)
         key = run.key_of(action)
         timeout = timeout_ms(self._cluster.configured, action, started, self._agents)
         if action.task == "stop":  # a kubelet ends no pod while it pulls its image, and a stop that fails is a fence
@@ -162,6 +164,7 @@ class TransitionActions:
             timeout += sum(start.timeout_ms for start in starts if start is not None)
         record = self._record_of(run, action) if action.interval_ms else None
         action = as_started(action, started, self._agents)
+        action = keep_running_params(self._cluster.configured, action, state, self._agents)
         assert action.agent is not None
         op = Op(
             resource=base_of(action.resource),

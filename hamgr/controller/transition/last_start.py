@@ -78,6 +78,28 @@ def as_started(action: GraphAction, started: Started | None, agents: Agents) -> 
     return replace(action, agent=started.agent, params={**private, **started.params})
 
 
+def keep_running_params(configured: Configured, action: GraphAction, state: NodeState, agents: Agents) -> GraphAction:
+    """Return a monitor, promotion or notification without the changes that wait for the instance's restart.
+
+    Reloadable parameters, those of single operations, and those that are recorded only in part stay as configured.
+    """
+    entry = next((each for each in state.resources if each.id == action.entry and history.is_active(each)), None)
+    primitive = configured.primitives.get(action.resource)
+    is_concerned = action.interval_ms or action.task in ("promote", "notify")
+    if not is_concerned or primitive is None or entry is None or entry.started is None:
+        return action
+    if is_findable(configured, entry, agents):
+        return action
+    started, public = entry.started, recorded_params(primitive.agent, action.params, agents)
+    names = {name for name in {*public, *started.params} if public.get(name) == action.params.get(name)}
+    names -= {name for op in primitive.ops for name in _plain(op.params)}
+    if started.agent == primitive.agent and started.force_restart is not None:
+        names &= set(started.force_restart.split())
+    params = {name: value for name, value in action.params.items() if name not in names}
+    params |= {name: value for name, value in started.params.items() if name in names}
+    return replace(action, agent=started.agent, params=params)
+
+
 def timeout_ms(configured: Configured, action: GraphAction, started: Started | None, agents: Agents) -> int:
     """How long an action may take. One on what is not configured any more: as long as when it was, else as long as its
     agent advises. The scheduler, which knows neither, gives it 20 s, and a stop that fails costs the node."""
