@@ -98,8 +98,14 @@ class PodAgent(PodRollout):
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
         """``park`` and ``unpark``, by which the controller keeps a standby pod where it would need one; ``serves``, for
-        `hamgr drill`; ``check-start``, before a voluntary stop."""
-        return {"park": self.park, "unpark": self.unpark, "serves": self.serves, "check-start": self.check_start}
+        `hamgr drill`; ``check-start`` and ``check-stop``, before a voluntary stop."""
+        return {
+            "park": self.park,
+            "unpark": self.unpark,
+            "serves": self.serves,
+            "check-start": self.check_start,
+            "check-stop": self.check_stop,
+        }
 
     def reload_agent(self, ctx: ActionContext) -> ActionResult:
         """Reloadable parameters are read in each action anyway; none of them is in the pod."""

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from datetime import datetime
 
-from hamgr.kube.objects import Obj, name_of
-from hamgr.kube.pods import address_of
+from hamgr.kube.objects import Obj, is_terminating, name_of
+from hamgr.kube.pods import PodState, address_of, judge_pod
 from hamgr.kube.volumes import written_claims
 
 INITIALIZATION_LIMIT_S = 6 * 3600.0
@@ -41,6 +42,16 @@ def find_initialization(pod: Obj, port: int | None) -> str:
     if port is not None and not _refuses_connections(address_of(pod), port):
         return ""
     return f"pod {name_of(pod)} runs and does not serve yet, as during a first initialization, upgrade or recovery"
+
+
+def find_work_to_finish(pod: Obj, port: int | None, now: datetime) -> str:
+    """Return the initialization that a stop should wait for. No start may be running, so the limit applies here too."""
+    if is_terminating(pod) or (port is None and judge_pod(pod).state is PodState.READY):
+        return ""
+    statuses = (*_running(pod, "initContainerStatuses"), *_running(pod, "containerStatuses"))
+    times = filter(None, (status["state"]["running"].get("startedAt") for status in statuses))
+    began = max(map(datetime.fromisoformat, times), default=now)
+    return find_initialization(pod, port) if (now - began).total_seconds() < INITIALIZATION_LIMIT_S else ""
 
 
 def _running(pod: Obj, statuses: str) -> Iterator[Obj]:

@@ -47,7 +47,7 @@ class Plan:
 
     # Admission and invariants
     waiting: dict[int, Wait] = field(default_factory=dict)  # by action id: `transition` minus `runnable`
-    checks: tuple[GraphAction, ...] = ()  # starts and demotions that their agents must check before a voluntary stop
+    checks: tuple[GraphAction, ...] = ()  # the actions that their agents must check before a voluntary stop
     cancelled: tuple[GraphAction, ...] = ()  # running starts that a planned stop ends
     violations: tuple[Wait, ...] = ()
     replan: str = ""  # why another plan is needed after this one

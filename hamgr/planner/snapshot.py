@@ -57,6 +57,7 @@ class Activity:
 
     # Checks before voluntary stops
     checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
+    stop_checked_agents: frozenset[str] = frozenset()  # those with the action `check-stop`
     switchover_agents: frozenset[str] = frozenset()  # those with the action `check-switchover`
     start_checks: Mapping[str, str] = field(default_factory=dict)  # by `identify_check`: the obstacle; empty: none
     forced: frozenset[str] = frozenset()  # instances that an operator has told to stop without a check

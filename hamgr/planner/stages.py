@@ -1,6 +1,7 @@
 """`plan(snapshot)`: the one function that decides for the daemon and for every command.
 
-A later stage may narrow what an earlier one wants, but never widens it. Where goals conflict, the precedence is:
+A later stage may narrow what an earlier one wants, and adds nothing but monitors. Where goals conflict, the precedence
+is:
 
 1. Data safety: one writer for a disk, one primary for a set.
 2. Keeping a primary that has no successor.

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from fixtures.mariadb_cluster import PATIENCE_S, running, shell
+from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
 from hamgr_sandbox.demo.cluster import DemoCluster
+
+from hamgr.kube.objects import CONFIG_MAP
+from hamgr.kube.pods import has_run, node_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
 DEPLOYMENT = "/apis/apps/v1/namespaces/default/deployments/mariadb"
@@ -42,3 +45,32 @@ def test_a_slow_entry_point_finishes_and_its_server_is_stopped_by_sql(stage):
     assert_slow_start_succeeds(stage, "first initialization")
     stage.order("disable", "database", "--wait=100s")
     assert not [event.text for event in stage.events() if "whole grace period" in event.text]
+
+
+class Initializing(SetCluster):
+    """Its first initialization outlasts the start timeout, and is disturbed in several ways."""
+
+    def _apply(self):
+        script = {"metadata": {"name": "seed"}, "data": {"seed.sql": "DO SLEEP(145); CREATE DATABASE complete;"}}
+        self.request("post", CONFIG_MAP.collection("default"), script)
+        deployment = self.request("get", DEPLOYMENT)
+        spec = deployment["spec"]["template"]["spec"]
+        spec["volumes"].append({"name": "seed", "configMap": {"name": "seed"}})
+        spec["containers"][0]["volumeMounts"].append({"name": "seed", "mountPath": "/docker-entrypoint-initdb.d"})
+        self.request("put", DEPLOYMENT, deployment)
+        super()._apply()
+        self.wait(lambda: any(map(has_run, self.pods())), PATIENCE_S, "the initialization")
+        self.first = node_of(next(filter(has_run, self.pods())))
+        self.request("patch", DEPLOYMENT, {"spec": {"template": {"metadata": {"annotations": {"changed": "yes"}}}}})
+        self.order("refresh")
+        self.order("ban", "database", self.first)
+        self.wait(lambda: "cannot be stopped yet" in str(self.status().findings), PATIENCE_S, "the warning")
+        self.later(120, lambda: shell(self, f"hamgr sandbox kill hamgrd@{self.leader()}"))
+
+
+def test_a_first_initialization_ends_before_a_move_and_a_new_template(tmp_path):
+    with running(Initializing(tmp_path / "sandbox")) as stage:
+        stage.finish()
+        pod = stage.active_pod()
+        assert node_of(pod) != stage.first
+        assert stage.ask_pod(pod, "SHOW DATABASES LIKE 'complete'")

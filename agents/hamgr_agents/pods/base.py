@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
+from datetime import UTC, datetime
 from typing import ClassVar
 
 from hamgr.executor.agent import PREVIEW, ActionContext, ActionResult, Agent
@@ -35,6 +38,7 @@ from hamgr_agents.pod_template import (
     simple_template,
     workload_template,
 )
+from hamgr_agents.slow_start import find_work_to_finish
 
 UNCONFIRMED = "removed without its kubelet's confirmation"
 _ASK_NODE_S = 0.25  # what is left of a pod without an object: the answer causes no event here
@@ -78,6 +82,19 @@ class PodBase(Agent):
         """Return whether a pod that is slow to start or end hangs on its disk, for agents that can tell."""
         del ctx, pod
         return False
+
+    def _find_work_to_finish(self, ctx: ActionContext, pod: Obj) -> str:
+        """Return why a starting pod must not be replaced yet, or an empty string. Once the instance has served, its
+        first initialization is over, and a changed template may be the cure for a start that hangs."""
+        with suppress(TemplateError):
+            if self._has_served(ctx) and is_outdated(pod, self.wanted(ctx)):
+                return ""
+        work = find_work_to_finish(pod, self.serving_port(ctx), datetime.now(UTC))
+        return "" if not work or no_kubelet(ctx) or self.waits_for_its_disk(ctx, pod) else work
+
+    @abstractmethod
+    def _has_served(self, ctx: ActionContext) -> bool:
+        """Return whether any pod of this instance is known to have served."""
 
     def is_master(self, ctx: ActionContext) -> bool:
         """For agents of sets: whether this instance is the master on record."""

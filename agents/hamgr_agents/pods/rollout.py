@@ -214,6 +214,9 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
             return str(error)
         return PodStart._missing(self, ctx, pod) or find_refusal(ctx, pod)
 
+    def _has_served(self, ctx: ActionContext) -> bool:
+        return _read(ctx).served is not None
+
     def _current_template(self, ctx: ActionContext) -> Obj:
         template: Obj = json.loads(json.dumps(super()._template(ctx)))  # as it would come back from etcd
         return template

@@ -213,8 +213,8 @@ class PodStart(PodBase):
             None,
             annotations_of(wanted).get(ANNOTATION_LENT),
         )
-        is_replaced = is_outdated_parked_pod(pod, wanted) or (is_superseded and judged.state is not PodState.READY)
-        if judged.state is PodState.ENDED or is_replaced:
+        is_replaced = is_superseded and judged.state is not PodState.READY and not self._find_work_to_finish(ctx, pod)
+        if judged.state is PodState.ENDED or is_replaced or is_outdated_parked_pod(pod, wanted):
             delete_gracefully(access(ctx).kube, pod)
             return f"an earlier pod {name} must be deleted first"
         if judged.state is PodState.BLOCKED and not has_run(pod) and (missing := self._missing(ctx, wanted)):

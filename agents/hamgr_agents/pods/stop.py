@@ -46,7 +46,7 @@ _SOURCES = ("template", "template_from", "image")  # what a pod is made from: on
 
 
 class PodStop(PodBase):
-    """The action `stop`."""
+    """The actions `stop` and `check-stop`."""
 
     def stop(self, ctx: ActionContext) -> ActionResult:
         """OK once the kubelet has confirmed the end, or the node is proved to have let go of the pod's volumes."""
@@ -107,6 +107,12 @@ class PodStop(PodBase):
             why = f"pod {name} used its whole grace period and was probably killed: does process 1 ignore SIGTERM?"
             return replace(result, reason=why)
         return result
+
+    def check_stop(self, ctx: ActionContext) -> ActionResult:
+        """OK unless a stop would interrupt a starting pod's work on its data. Changes nothing."""
+        pod = self._our_pod(ctx)
+        work = "" if pod is None else self._find_work_to_finish(ctx, pod)
+        return ActionResult(Ocf.ERR_GENERIC if work else Ocf.OK, work)
 
     def grace_s(self, ctx: ActionContext, pod: Obj) -> int:
         """For how long the pod may take to end by itself: what it asks for, or less where waiting would be in vain.

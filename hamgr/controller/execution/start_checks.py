@@ -1,4 +1,4 @@
-"""Runs `check-start` and `check-switchover` for the voluntary stops that wait for them, and remembers the results."""
+"""Runs the agents' checks for the voluntary stops that wait for them, and remembers the results."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from hamgr.api.status import Finding
+from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.controller.parts import Parts
-from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE
+from hamgr.controller.transition.last_start import is_findable
+from hamgr.executor.agent import CHECK_START, CHECK_STOP, GLOBALLY_UNIQUE
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import CHECK_SWITCHOVER
@@ -21,7 +23,8 @@ from hamgr.planner.result import Plan
 from hamgr.planner.snapshot import Activity
 from hamgr.scheduler.transition import GraphAction
 
-_TASKS = {"start": CHECK_START, "demote": CHECK_SWITCHOVER}
+_TASKS = {"start": CHECK_START, "stop": CHECK_STOP, "demote": CHECK_SWITCHOVER}
+_VERBS = {"start": "start", "stop": "be stopped yet", "demote": "be demoted"}
 _TIMEOUT_MS = 7_500
 _VALID_S = 5.0  # after that, a start that passed is forgotten and one that failed is checked again
 _AT_ONCE = 16
@@ -37,8 +40,7 @@ class _Check:
     ended: float = -inf
 
     def describe(self) -> str:
-        verb = "start" if self.action.task == "start" else "be demoted"
-        return f"{self.action.resource} cannot {verb} on {self.action.node}: {self.obstacle}"
+        return f"{self.action.resource} cannot {_VERBS[self.action.task]} on {self.action.node}: {self.obstacle}"
 
 
 class StartChecks:
@@ -54,6 +56,7 @@ class StartChecks:
         return replace(
             activity,
             checked_agents=self._list_agents(CHECK_START),
+            stop_checked_agents=self._list_agents(CHECK_STOP),
             switchover_agents=self._list_agents(CHECK_SWITCHOVER),
             start_checks={key: check.obstacle for key, check in self._checks.items() if check.obstacle is not None},
             forced=self._forced,
@@ -68,11 +71,34 @@ class StartChecks:
         """For each instance that keeps serving because its planned start or switchover would fail, a sentence."""
         return _describe(self._checks[key] for key in sorted(self._planned))
 
+    @property
+    def unfinished_starts(self) -> list[str]:
+        """A sentence for each start that a planned stop waits for."""
+        return [self._checks[key].describe() for key in self._list_failed() if self._checks[key].action.task == "stop"]
+
     def list_findings(self) -> Iterator[Finding]:
-        for check in (self._checks[key] for key in sorted(self._planned) if self._checks[key].obstacle):
-            code = "start-impossible" if check.action.task == "start" else "restart-waits"
-            text = f"{check.describe()}. It keeps serving, and is moved or restarted once that is fixed"
-            yield Finding(code, text, resource=check.action.resource)
+        for check in (self._checks[key] for key in self._list_failed()):
+            code, outlook = self._classify(check.action)
+            yield Finding(code, f"{check.describe()}. {outlook}", resource=check.action.resource)
+
+    def _list_failed(self) -> list[str]:
+        return [key for key in sorted(self._planned) if self._checks[key].obstacle]
+
+    def _classify(self, action: GraphAction) -> tuple[str, str]:
+        """Return the code of the finding for a failed check, and what happens next."""
+        if action.task == "stop":
+            return "slow-start", "It is moved or restarted afterwards. `hamgr disable` or `--anyway` stops it now"
+        outlook = "It keeps serving, and is moved or restarted once that is fixed"
+        if action.task == "demote":
+            return "restart-waits", outlook
+        if self._is_redefined(action):
+            outlook += ". Until then it cannot fail over with its changed definition"
+        return "start-impossible", outlook
+
+    def _is_redefined(self, start: GraphAction) -> bool:
+        records, parts = self._parts.cluster_state, self._parts
+        entries = (e for node in records.memberships for e in records.state(node).resources if e.id == start.entry)
+        return any(history.is_active(e) and not is_findable(parts.cluster.configured, e, parts.agents) for e in entries)
 
     def force(self, starts: Iterable[GraphAction]) -> None:
         """Skip the check for these instances until they are stopped, or no longer planned to be."""
@@ -107,9 +133,9 @@ class StartChecks:
         self._poll_and_replan()
 
     def _poll_and_replan(self) -> None:
-        was_checking, before = self._parts.transitions.is_checking, self.obstacles.keys()
+        was_checking, before = self._parts.transitions.is_checking, self._list_failed()
         self._poll()
-        if not self._parts.transitions.is_checking and (was_checking or before != self.obstacles.keys()):
+        if not self._parts.transitions.is_checking and (was_checking or before != self._list_failed()):
             self._parts.transitions.reschedule("planned starts were checked")
 
     def _find(self, start: GraphAction) -> _Check:
@@ -147,7 +173,8 @@ def _read_obstacle(future: Future[OpResult]) -> str:
 
 
 def _describe(checks: Iterable[_Check]) -> dict[str, str]:
+    """Omit unfinished starts: they end by themselves, so no request is refused for them."""
     found = defaultdict(list)
-    for check in (each for each in checks if each.obstacle):
+    for check in (each for each in checks if each.obstacle and each.action.task != "stop"):
         found[check.action.resource].append(check.describe())
     return {resource: "; ".join(sentences) for resource, sentences in found.items()}

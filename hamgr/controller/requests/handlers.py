@@ -512,7 +512,8 @@ class RequestHandlers:
         new += self._refusals.news(self._waiting.ordered_at)
         new += tuple(self._start_checks.obstacles) if last is None else ()  # by a cluster file: requests are refused
         waiting = seeded | self._refusals.promotions | self._start_checks.obstacles | waiting
-        return api.Rest(doing(self._transitions, fenced), waiting, new, tuple(failed), self._status_lags())
+        busy = doing(self._transitions, fenced) or ", ".join(self._start_checks.unfinished_starts)
+        return api.Rest(busy, waiting, new, tuple(failed), self._status_lags())
 
     # --- what agents do ----------------------------------------------------------------------------------------------
 

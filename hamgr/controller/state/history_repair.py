@@ -43,8 +43,7 @@ class HistoryRepair:
         If its start was interrupted, that is on record as under way again, so that the scheduler orders it anew and has
         others wait for it. Counted as started, a database in its crash recovery would have only a monitor's patience.
         """
-        was_resumed = self._resumed.pop((probe.node, probe.resource), None) is not None  # a cleanup probes it again
-        was_interrupted = was_resumed or (probe.node, probe.resource) in self._interrupted
+        was_interrupted = (probe.node, probe.resource) in self._interrupted
         self._interrupted.discard((probe.node, probe.resource))
         started = history.last_start(self._cluster_state.state(probe.node), probe.resource)
         if was_interrupted and comes_up and started is not None and started.digest == probe.op_digest:

@@ -42,10 +42,12 @@ class StartRecords:
 
     def forget(self, node: str, resource: str) -> None:
         """Do not believe what is on record of a resource any more; its failures are forgotten with it. Of one that
-        is being stopped, or on a lost node, only these: a probe would prove less than that stop, or never come."""
+        is being started or stopped, or on a lost node, only these: a probe would prove less, or never come."""
         entry = next((h for h in self._cluster_state.state(node).resources if h.id == resource), None)
         findable = entry is None or self.is_findable(entry)
         cleared = history.clear_failures(self._cluster_state.state(node), resource)
         is_lost = self._cluster_state.membership(node) is MembershipState.LOST
-        is_kept = is_lost or (entry is not None and history.is_being_stopped(entry))
+        is_kept = is_lost or (
+            entry is not None and (history.is_being_started(entry) or history.is_being_stopped(entry))
+        )
         self._cluster_state.set_state(cleared if is_kept else history.doubt(cleared, resource, findable=findable))

@@ -16,7 +16,7 @@ from hamgr.scheduler.transition import GraphAction, Transition
 
 
 def identify_check(action: GraphAction) -> str:
-    return f"{action.resource} {action.node} {action.meta.get(SUCCESSOR, action.op_digest)}"
+    return f"{action.task} {action.resource} {action.node} {action.meta.get(SUCCESSOR, action.op_digest)}"
 
 
 def find_starts_to_check(draft: Draft) -> Iterator[GraphAction]:

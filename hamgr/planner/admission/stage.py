@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from hamgr.api.status import some_of
 from hamgr.cluster.footprint import holds_disk
 from hamgr.planner.actions import describe_action, is_probe
 from hamgr.planner.admission.busy_replicas import pass_busy_replica, start_monitors_early
 from hamgr.planner.admission.cancellation import find_cancelled_starts
+from hamgr.planner.admission.held_monitors import find_missing_monitors
+from hamgr.planner.admission.initializations import find_stops_to_check
 from hamgr.planner.admission.probes import defer_until_probed
 from hamgr.planner.admission.promotions import promote_first
 from hamgr.planner.admission.replacements import defer_starts, find_starts_to_check, identify_check
@@ -43,6 +46,14 @@ def wait_for_busy_replicas(draft: Draft) -> None:
     for operation in draft.busy_replicas:
         runnable = pass_busy_replica(draft, plan.runnable, operation)
         narrow(plan, runnable, "replica-busy", f"still running: {describe_action(operation)}")
+
+
+def wait_for_initializations(draft: Draft) -> None:
+    plan = draft.plan
+    for stop in list(find_stops_to_check(draft)):
+        plan.checks += (stop,)
+        if work := draft.activity.start_checks.get(identify_check(stop), "its unfinished start is checked first"):
+            narrow(plan, defer_starts(plan.runnable, [stop]), "start-unfinished", work)
 
 
 def cancel_superseded_starts(draft: Draft) -> None:
@@ -87,11 +98,12 @@ def wait_for_prerequisites(draft: Draft) -> None:
 
 def wait_for_start_checks(draft: Draft) -> None:
     plan, results = draft.plan, draft.activity.start_checks
-    plan.checks = tuple(find_starts_to_check(draft))
-    for start in plan.checks:
+    starts = tuple(find_starts_to_check(draft))
+    plan.checks += starts
+    for start in starts:
         if obstacle := results.get(identify_check(start)):
             narrow(plan, defer_starts(plan.runnable, [start]), "start-impossible", obstacle)
-    if unchecked := [start for start in plan.checks if identify_check(start) not in results]:
+    if unchecked := [start for start in starts if identify_check(start) not in results]:
         narrow(plan, defer_starts(plan.runnable, unchecked), "start-unchecked", "the start is checked first")
 
 
@@ -108,6 +120,16 @@ def wait_for_switchover_checks(draft: Draft) -> None:
             narrow(plan, defer_starts(plan.runnable, [promotion]), "switchover-impossible", obstacle)
 
 
+def promote_groups_whole(draft: Draft) -> None:
+    """A member without roles follows its group. Its promotion alone would be undone and planned again, in a loop."""
+    plan = draft.plan
+    waiting = (wait.resource for wait in plan.waiting.values() if wait.task == "promote")
+    members = {member for name in filter(draft.has_roles, waiting) for member in draft.configured.companions(name)}
+    followers = {name for name in members if not draft.has_roles(name)}
+    if early := [a for a in plan.runnable.actions if a.task == "promote" and a.resource in followers]:
+        narrow(plan, defer_starts(plan.runnable, early), "group-waits", "the promotion of its group waits")
+
+
 def keep_serving(draft: Draft) -> None:
     """A voluntary stop waits whenever the start that is to follow it must wait."""
     plan = draft.plan
@@ -116,12 +138,22 @@ def keep_serving(draft: Draft) -> None:
     narrow(plan, runnable, "replacement-waits", "it keeps serving until its replacement can start")
 
 
+def keep_monitoring(draft: Draft) -> None:
+    """The only rule that adds actions: what keeps serving after a failed check needs its monitors."""
+    plan = draft.plan
+    is_held = any(draft.activity.start_checks.get(identify_check(action)) for action in plan.checks)
+    if is_held and (monitors := find_missing_monitors(draft)):
+        plan.transition = replace(plan.transition, actions=(*plan.transition.actions, *monitors))
+        plan.runnable = replace(plan.runnable, actions=(*plan.runnable.actions, *monitors))
+
+
 def redirect_clients_first(draft: Draft) -> None:
     draft.plan.runnable = order_monitors_after_clients(draft.plan.runnable, draft.snapshot.agents)
 
 
 RULES: tuple[Callable[[Draft], None], ...] = (
     wait_for_busy_replicas,
+    wait_for_initializations,
     cancel_superseded_starts,
     wait_for_probes,
     wait_for_promotions,
@@ -129,8 +161,10 @@ RULES: tuple[Callable[[Draft], None], ...] = (
     wait_for_prerequisites,
     wait_for_start_checks,
     wait_for_switchover_checks,
+    promote_groups_whole,
     keep_serving,
     redirect_clients_first,
+    keep_monitoring,
 )
 
 

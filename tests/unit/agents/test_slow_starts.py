@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import queue
 import socket
+from datetime import UTC, datetime
 
 import pytest
 from hamgr_agents.dummy import DummyAgent
-from hamgr_agents.slow_start import find_initialization, startup_probe_s
+from hamgr_agents.slow_start import find_initialization, find_work_to_finish, startup_probe_s
 
 from hamgr.executor.agent import ActionResult, ActionTimeout
 from hamgr.executor.executor import Executor, ExecutorDeps
@@ -37,6 +38,12 @@ def test_a_pod_initializes_until_it_listens_or_crashes():
         assert not find_initialization(running_pod(restartCount=1), port)
         server.listen()
         assert not find_initialization(running_pod(), port)
+
+
+@pytest.mark.parametrize(("hour", "waits"), [(5, True), (7, False)])
+def test_a_move_waits_for_an_initialization_within_its_limit(hour, waits):
+    pod = running_pod(state={"running": {"startedAt": "2026-01-01T00:00:00Z"}})
+    assert bool(find_work_to_finish(pod, None, datetime(2026, 1, 1, hour, tzinfo=UTC))) is waits
 
 
 def test_a_startup_probe_counts_until_it_has_passed():
