@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class BlockOnFailure:
-    """Block a failed instance on this node where `on-fail` would fence the node."""
+    """Block a failed instance on this node where `on-fail` would fence the node. It then moves no other resource."""
 
     resource: str
     node: str

@@ -21,7 +21,7 @@ class Insight:
     by primitive, the action that is held up and keeps it from starting. refused: by primitive, why its promotion was.
     constraints: those in force. unprobed: what ran until its history was dropped, by `hamgr refresh` say.
     not_parked: by primitive, why it has no warm pod, where that is known.
-    not_fenced: by primitive, why its failure does not fence its node.
+    not_fenced: by primitive and node, why the failure does not fence that node.
     """
 
     accounts: Mapping[str, Account] = field(default_factory=dict)
@@ -32,7 +32,7 @@ class Insight:
     unwarmed: Mapping[str, str] = field(default_factory=dict)
     not_parked: Mapping[str, str] = field(default_factory=dict)
     waiting: Mapping[str, str] = field(default_factory=dict)
-    not_fenced: Mapping[str, str] = field(default_factory=dict)
+    not_fenced: Mapping[tuple[str, str], str] = field(default_factory=dict)
     held_up: Mapping[str, str] = field(default_factory=dict)
     refused: Mapping[str, str] = field(default_factory=dict)
     constraints: tuple[Constraint, ...] = ()

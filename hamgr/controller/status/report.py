@@ -223,7 +223,7 @@ class Reporter:
             unwarmed=self._standbys(),
             not_parked=self._not_parked(),
             waiting={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == WAITS},
-            not_fenced={rule.resource: rule.why for rule in self._cluster_state.rules if rule.code == NO_FENCE},
+            not_fenced={(one.resource, one.node): one.why for one in self._cluster_state.rules if one.code == NO_FENCE},
             refused=self._refusals.promotions,
             constraints=() if cib is None else cib.constraints,
             unprobed=frozenset(entry.id for entry in entries if history.is_unprobed(entry)),

@@ -209,7 +209,8 @@ def _of_stranded(top: ResourceStatus, insight: Insight, bans: Iterable[Ban]) -> 
 def _of_what_runs(leaf: ResourceStatus, doc: StatusDoc, insight: Insight) -> Iterator[Finding | Lasting]:
     where = ", ".join(leaf.nodes)
     if leaf.blocked:
-        cause = insight.not_fenced.get(leaf.id) or insight.not_fenced.get(base_of(leaf.id))
+        causes = (insight.not_fenced.get((name, node)) for node in leaf.nodes for name in (leaf.id, base_of(leaf.id)))
+        cause = next(filter(None, causes), "")
         text = f"{leaf.id} on {where} is blocked after a failure (see Failed Resource Actions)"
         text += f"; no node is fenced because {cause}" if cause else ""
         text += f"; fix the cause, then run `hamgr cleanup {leaf.id}`"

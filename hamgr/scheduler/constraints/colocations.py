@@ -16,12 +16,20 @@ def add(work: WorkingSet, constraint: Colocation) -> None:
     if constraint.score == 0:
         return
     dependent, primary = constraint.dependent, constraint.primary
+    if constraint.score > 0 and work.directives.block_on_failure and _is_contained(work, dependent):
+        constraint.influence = False  # it is banned from its node, but could not follow the primary to another
     dependent.placing.with_primaries.append(constraint)
     primary.placing.with_dependents.append(constraint)
     work.colocations.append(constraint)
     if constraint.score <= -INFINITY:
         _order_apart(work, dependent, constraint.dependent_role, primary, constraint.primary_role)
         _order_apart(work, primary, constraint.primary_role, dependent, constraint.dependent_role)
+
+
+def _is_contained(work: WorkingSet, rsc: Resource) -> bool:
+    """Whether a part of the resource is blocked on a node that a directive keeps from being fenced."""
+    blocked = ((leaf.history_id, node.name) for leaf in rsc.leaves() if leaf.blocked for node in leaf.running_on)
+    return not work.directives.block_on_failure.isdisjoint(blocked)
 
 
 def _add_explicit(work: WorkingSet, constraint: Colocation) -> None:

@@ -4,6 +4,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from fixtures.day_world import SetDay, file_with
+from fixtures.desk import Desk
 from fixtures.leader_world import FILE, POWER_FENCING, ModelEtcd, ModelLeadership, World, published_by, reporter_of
 
 from hamgr.controller.fencing.guard import FenceGuard
@@ -121,3 +123,43 @@ def test_cleanup_forgets_a_removed_resource_that_cannot_stop_unless_it_holds_som
     RequestHandlers(world.parts, world.leader, None, None).carry_out(request)
     recorded = {entry.id for state in world.cluster.cib().node_states for entry in state.resources}
     assert ("other" not in recorded) == is_forgotten
+
+
+class BrokenHelperDay(SetDay):
+    broken = ""
+
+    def end(self, op, rc=None, status=ExecStatus.DONE):
+        if (op.resource, op.task) == ("other", self.broken):
+            World.end(self, op, 1)
+        else:
+            super().end(op, rc, status)
+
+
+@pytest.mark.parametrize(("base", "role"), [("pair", ", with-role: Promoted"), ("pair", ""), ("group", "")])
+@pytest.mark.parametrize(
+    ("helper", "name", "task"),
+    [
+        ("{id: other, agent: dummy}", "other", "stop"),
+        ("{id: other, agent: dummy, operations: {stop: {on-fail: block}}}", "other", "stop"),
+        ("{id: other, agent: dummy, operations: {start: {on-fail: fence}}}", "other", "start"),
+        ("{group: helpers, members: [{id: first, agent: dummy}, {id: other, agent: dummy}]}", "helpers", "stop"),
+        ("{clone: helpers, of: {id: other, agent: dummy}}", "helpers", "stop"),
+    ],
+)
+def test_blocked_dependent_does_not_move_the_database(base, role, helper, name, task):
+    text = file_with(base, f"colocation: {{resource: {name}, with: a{role}}}")
+    day = BrokenHelperDay(text.replace("constraints:", f"  - {helper}\nconstraints:"))
+    day.rest()
+    day.trace.clear()
+    day.broken = task
+    day.order("restart", resource=name)
+    day.rest()
+    assert [line for line in day.trace if "db" in line or "svc" in line] == []
+    blocked = [finding for finding in Desk(day).look().findings if finding.code == "resource-blocked"]
+    assert blocked
+    assert all(f"level of {finding.node}" in finding.text for finding in blocked)
+
+    ((_, node),) = day.masters()
+    day.lose(node)
+    day.rest()
+    assert [node for _, node in day.masters()] == day.where("svc") not in ([], [node])
