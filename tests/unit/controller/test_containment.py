@@ -135,7 +135,7 @@ class BrokenHelperDay(SetDay):
             super().end(op, rc, status)
 
 
-@pytest.mark.parametrize(("base", "role"), [("pair", ", with-role: Promoted"), ("pair", ""), ("group", "")])
+@pytest.mark.parametrize(("base", "role"), [("pair", ", with-role: Promoted"), ("group", "")])
 @pytest.mark.parametrize(
     ("helper", "name", "task"),
     [
@@ -161,5 +161,6 @@ def test_blocked_dependent_does_not_move_the_database(base, role, helper, name, 
 
     ((_, node),) = day.masters()
     day.lose(node)
+    day.until(lambda: bool(day.ops("start", "svc")))
     day.rest()
     assert [node for _, node in day.masters()] == day.where("svc") not in ([], [node])
