@@ -12,10 +12,10 @@ not cut off when Kubernetes has lost sight of a node.
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import ClassVar
 
-from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult, Agent
+from hamgr.executor.agent import ALSO_STOPPED, CHECK_START, POD_RESOURCES, RAN_HERE, ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED
@@ -199,7 +199,7 @@ class ServiceAgent(Agent):
             if not ctx.flag("manage"):
                 raise NotFound(error.code, error.reason, self._no_service(ctx)) from error
             try:
-                create_service(via, name, namespace, selector, [ctx.integer("port") or 0], ctx.text("type"))
+                _create(ctx)
             except AlreadyExists:
                 pass
             return ""
@@ -218,6 +218,34 @@ class ServiceAgent(Agent):
             labels = {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE}
         wrong = _wrong_selector(ctx, service, labels)
         return waiting(wrong) if wrong else ActionResult(Ocf.OK)
+
+    def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
+        """``check-start``, before a voluntary stop."""
+        return {CHECK_START: self.check_start}
+
+    def check_start(self, ctx: ActionContext) -> ActionResult:
+        """OK if the resource runs pods, and the Service selects them or could be created. Changes nothing."""
+        obstacle = self._find_obstacle(ctx)
+        return ActionResult(Ocf.ERR_GENERIC if obstacle else Ocf.OK, obstacle)
+
+    def _find_obstacle(self, ctx: ActionContext) -> str:
+        resource, namespace = ctx.text("resource"), ctx.text("namespace")
+        pods = of_resource(access(ctx).kube, ctx.cluster, resource, namespace)
+        if not pods and f"{namespace}/{resource}" not in ctx.meta.get(POD_RESOURCES, "").split():
+            return f"resource {resource} runs no pod in namespace {namespace}"
+        service = ask_for(ctx, SERVICE, ctx.text("service"), namespace)
+        if service is None:
+            if not ctx.flag("manage"):
+                return self._no_service(ctx)
+            _create(ctx, dryRun="All")
+            return ""
+        if _serves_reads(ctx):
+            return _wrong_selector(ctx, service, {})
+        # A pod that does not exist yet may get any label from its template, except those that hamgr sets.
+        candidates = [labels_of(pod) for pod in pods] or [service["spec"].get("selector") or {}]
+        own = {LABEL_READS: "", **selector_for(ctx.cluster, resource, reads=False)}
+        problems = [_wrong_selector(ctx, service, {**labels, **own}) for labels in candidates]
+        return problems[0] if all(problems) else ""
 
     def _no_service(self, ctx: ActionContext) -> str:
         return f"Service {ctx.text('namespace')}/{ctx.text('service')} does not exist; create it, or set manage: true"
@@ -353,6 +381,12 @@ class ServiceAgent(Agent):
 
 def _serves_reads(ctx: ActionContext) -> bool:
     return ctx.text("role") == "unpromoted"
+
+
+def _create(ctx: ActionContext, **query: str) -> None:
+    name, namespace, ports = ctx.text("service"), ctx.text("namespace"), [ctx.integer("port") or 0]
+    selector = selector_for(ctx.cluster, ctx.text("resource"), reads=_serves_reads(ctx))
+    create_service(access(ctx).kube, name, namespace, selector, ports, ctx.text("type"), **query)
 
 
 def _wrong_selector(ctx: ActionContext, service: Obj, labels: Mapping[str, str]) -> str:

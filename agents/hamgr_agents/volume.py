@@ -18,7 +18,7 @@ from functools import partial
 from typing import ClassVar
 
 from hamgr.batching import BatchedReads
-from hamgr.executor.agent import STILL_CONFIGURED, ActionContext, ActionResult, Agent
+from hamgr.executor.agent import CHECK_START, STILL_CONFIGURED, ActionContext, ActionResult, Agent
 from hamgr.executor.metadata import Action, Capabilities, Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.affinity import why_not_for_volume
@@ -155,10 +155,8 @@ class VolumeAgent(Agent):
                 return ActionResult(Ocf.ERR_CONFIGURED, error.message)
             if not asked_for and (leaving := _why_leaving(ctx)):  # one that waits has begun nothing
                 return waiting(leaving)
-            if unreachable := _why_not_here(ctx, volume):
-                return ActionResult(Ocf.ERR_INSTALLED, unreachable)
-            if doubled := twins(volume, access(ctx).cache.list(PV)):
-                return ActionResult(Ocf.ERR_CONFIGURED, _doubled(volume, doubled))
+            if refusal := _check_attachable(ctx, volume):
+                return refusal
             known = _coming_here(ctx, volume) if by_watch and volume in asked_for else []
             return self._step_towards_attached(ctx, volume, known or attachments(access(ctx).kube, volume), asked_for)
 
@@ -178,6 +176,20 @@ class VolumeAgent(Agent):
         except UnusableVolume:
             pass  # for the start to say
         return waiting(why) if why else ActionResult(Ocf.OK)
+
+    def check_start(self, ctx: ActionContext) -> ActionResult:
+        """OK if a start would neither fail nor wait once the running instance has stopped. Changes nothing."""
+        try:
+            if refusal := _check_attachable(ctx, _volume(ctx)):
+                return refusal
+        except NotFound:
+            pass  # `may_start` knows whether the start would create the claim
+        except UnboundClaim:
+            if isinstance(needed := self._towards_bound(ctx), Refuse):
+                return ActionResult(Ocf.ERR_CONFIGURED, needed.why)
+        except UnusableVolume as error:
+            return ActionResult(Ocf.ERR_CONFIGURED, error.message)
+        return self.may_start(ctx)
 
     def _why_not_bound(self, ctx: ActionContext) -> str:
         """What an unbound claim waits for that no start brings about; empty: nothing."""
@@ -284,8 +296,8 @@ class VolumeAgent(Agent):
         return ActionResult(Ocf.OK)
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
-        """``protect`` and ``release``, by which the controller keeps a claim from being deleted while it is managed."""
-        return {"protect": self.protect, "release": self.release}
+        """``protect`` and ``release`` keep a managed claim from being deleted; ``check-start`` precedes a stop."""
+        return {"protect": self.protect, "release": self.release, CHECK_START: self.check_start}
 
     def protect(self, ctx: ActionContext) -> ActionResult:
         """Put hamgr's finalizer on the claim; one that is being deleted takes none any more."""
@@ -653,6 +665,15 @@ def _why_leaving(ctx: ActionContext) -> str:
     if claim is None or not is_terminating(claim):
         return ""
     return f"claim {ctx.text('namespace')}/{ctx.text('claim')} is being deleted, and kubelets refuse new pods on it"
+
+
+def _check_attachable(ctx: ActionContext, volume: Volume) -> ActionResult | None:
+    """Return the failure of a start on a node that must never have this disk."""
+    if unreachable := _why_not_here(ctx, volume):
+        return ActionResult(Ocf.ERR_INSTALLED, unreachable)
+    if doubled := twins(volume, access(ctx).cache.list(PV)):
+        return ActionResult(Ocf.ERR_CONFIGURED, _doubled(volume, doubled))
+    return None
 
 
 def _why_not_here(ctx: ActionContext, volume: Volume) -> str:

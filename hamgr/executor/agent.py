@@ -65,6 +65,8 @@ STILL_CONFIGURED = "still_configured"
 """In the meta of the stop of what has left the cluster file: the instances on its node that have not, the same way."""
 PREVIEW = "hamgr_preview"
 """In the meta of `check-start`: the resource is not configured yet, so its workload may still run its own pod."""
+POD_RESOURCES = "pod_resources"
+"""In the meta of `check-start`: NAMESPACE/ID of each configured resource that runs a pod, separated by spaces."""
 ALSO_STOPPED = "also_stopped"
 """In the meta of the stop of what runs nothing itself: the instances that are about to be stopped on its node."""
 

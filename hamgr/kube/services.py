@@ -256,7 +256,7 @@ def _port(port: Mapping[str, Any], pod: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def create_service(
-    kube: Kube, name: str, namespace: str, selector: Mapping[str, str], ports: Sequence[int], kind: str
+    kube: Kube, name: str, namespace: str, selector: Mapping[str, str], ports: Sequence[int], kind: str, **query: Any
 ) -> Obj:
     """Create a Service of type ``kind`` on TCP ports. Raises AlreadyExists, Forbidden, ..."""
     body = {
@@ -269,4 +269,4 @@ def create_service(
             "ports": [{"name": f"tcp-{port}", "port": port, "targetPort": port, "protocol": "TCP"} for port in ports],
         },
     }
-    return kube.post(SERVICE.collection(namespace), body)
+    return kube.post(SERVICE.collection(namespace), body, **query)

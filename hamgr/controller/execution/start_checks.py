@@ -11,10 +11,11 @@ from math import inf
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.clusterfile.agents import registry_name
+from hamgr.cluster.footprint import holdings_of
+from hamgr.clusterfile.agents import capabilities_of, registry_name
 from hamgr.controller.parts import Parts
 from hamgr.controller.transition.last_start import is_findable
-from hamgr.executor.agent import CHECK_START, CHECK_STOP, GLOBALLY_UNIQUE
+from hamgr.executor.agent import CHECK_START, CHECK_STOP, GLOBALLY_UNIQUE, POD_RESOURCES
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import CHECK_SWITCHOVER
@@ -161,8 +162,15 @@ class StartChecks:
         resource = base_of(start.resource)
         unique = self._parts.cluster.configured.unique.get(resource)
         meta = {**start.meta, **({} if unique is None else {GLOBALLY_UNIQUE: str(unique).lower()})}
+        if capabilities_of(self._parts.cluster.agents, start.agent).runs_nothing:
+            meta[POD_RESOURCES] = " ".join(self._list_pod_resources())
         task, agent = _TASKS[start.task], registry_name(start.agent)
         return Op(resource, agent, task, start.node, start.resource, 0, _TIMEOUT_MS, start.params, meta)
+
+    def _list_pod_resources(self) -> Iterator[str]:
+        for name, primitive in self._parts.cluster.configured.primitives.items():
+            if (held := holdings_of(primitive)).has_pod:
+                yield f"{held.namespace}/{base_of(name)}"
 
 
 def _read_obstacle(future: Future[OpResult]) -> str:

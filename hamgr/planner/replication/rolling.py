@@ -16,6 +16,7 @@ from hamgr.cib.booleans import is_true
 from hamgr.cib.directives import DeferRestart, Directive, ForbidPromotion
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, NodeState
+from hamgr.cluster.node_rules import WAITS
 from hamgr.cluster.present import unmanaged
 from hamgr.cluster.ties import with_master_of
 from hamgr.cluster.tree import Configured, attributes_of
@@ -146,7 +147,7 @@ def _choose_turns(draft: Draft) -> dict[str, tuple[Turn, set[int]]]:
     restarting = {_find_scored_member(configured, clone, peers_of): numbers for clone, numbers in by_clone.items()}
     promoting = {base_of(action.resource): action.resource for action in transition.actions if action.task == "promote"}
     peers = {name: tuple(peers_of(name)) for name in restarting}
-    missing, turns = _find_missing_instances(cib, configured, peers, draft.schedule), {}
+    missing, turns = _find_missing_instances(draft, peers), {}
     for name, numbers in restarting.items():
         stopping, refused = ended[configured.clones[name]], name in draft.activity.refused
         one = choose_turn(
@@ -233,15 +234,10 @@ def _find_scored_member(configured: Configured, clone: str, peers_of: Callable[[
     return next((name for name in reversed(members) if any(peer.score for peer in peers_of(name))), members[-1])
 
 
-def _find_missing_instances(
-    cib: Cib,
-    configured: Configured,
-    peers: Mapping[str, Collection[Peer]],
-    schedule: Callable[[Cib], Transition],
-) -> Mapping[str, frozenset[int]]:
+def _find_missing_instances(draft: Draft, peers: Mapping[str, Collection[Peer]]) -> Mapping[str, frozenset[int]]:
     """The numbers of each set's instances that run nowhere, though they should.
 
-    What keeps them from it is a failure, or that a node is down: without these the scheduler would start them. One that
+    The scheduler would start them but for a failure, a node that is down, or a missing object such as a claim. One that
     is disabled or banned, or has no place while nodes are in standby, is missed by nobody.
     """
     found: dict[str, frozenset[int]] = dict.fromkeys(peers, frozenset())
@@ -249,8 +245,12 @@ def _find_missing_instances(
     away = {peer.instance for known in peers.values() for peer in known} - running
     if not away:
         return found
-    parts = {member for instance in away for member in configured.companions(instance)}
-    sound = schedule(replace(cib, node_states=tuple(_as_sound(state, parts) for state in cib.node_states)))
+    parts = {member for instance in away for member in draft.configured.companions(instance)}
+    cib, waits = draft.plan.cib, (rule for rule in draft.plan.records.rules if rule.code == WAITS)
+    bans = {replace(rule, node=node.name).id for rule in waits for node in cib.nodes}
+    constraints = tuple(one for one in cib.constraints if one.id not in bans)
+    states = tuple(_as_sound(state, parts) for state in cib.node_states)
+    sound = draft.schedule(replace(cib, constraints=constraints, node_states=states))
     for action in sound.actions:
         if action.task == "start" and action.resource in away:
             found[base_of(action.resource)] |= {number_of(action.resource) or 0}

@@ -12,7 +12,7 @@ from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.service import ServiceAgent
 
-from hamgr.executor.agent import ALSO_STOPPED, RAN_HERE, ActionContext, ActionResult
+from hamgr.executor.agent import ALSO_STOPPED, POD_RESOURCES, RAN_HERE, ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, Peer
 from hamgr.kube.objects import ENDPOINT_SLICE, LABEL_READS, POD, SERVICE, labels_of
@@ -347,3 +347,24 @@ def test_a_pod_that_is_not_ready_is_its_own_agents_matter(world: ScriptedCluster
     world.nudge()
     wait_until(lambda: "clients wait" in AGENT.perform("monitor", context("ip", "n1", **PARAMS)).reason)
     assert AGENT.perform("monitor", context("ip", "n1", **PARAMS)).rc is Ocf.OK
+
+
+def test_check_start_finds_wrong_parameters_and_changes_nothing(world, context):
+    def check(configured="", **params):
+        ctx = replace(context("ip", "n2", **PARAMS | params), meta={POD_RESOURCES: configured})
+        result = AGENT.perform("check-start", ctx)
+        assert (result.rc is Ocf.OK) == (not result.reason)
+        return result.reason
+
+    add_service(world, SELECTOR | {"app": "shop"})
+    assert check("default/db") == ""  # its pod starts in the same transition
+    add_pod(world, "n3")
+    assert "should select" in check()
+    add_pod(world, "n1", app="shop")
+    assert check() == check(service="new", manage="true") == ""
+    assert "default/new does not exist" in check(service="new")
+    assert "runs no pod" in check(resource="disk")
+    assert "runs no pod in namespace typo" in check("default/db", namespace="typo")
+    assert "should select" in check("default/web", resource="web")
+    assert "should select" in check(role="unpromoted")
+    assert role(world, "n1") is None

@@ -797,3 +797,14 @@ def test_starts_at_once_each_have_their_disk_told_to_their_own_node(world: Scrip
     for node in ("n1", "n2"):
         told = [each["name"] for each in world.kube.get(NODE.path(node))["status"]["volumesAttached"]]
         assert sorted(told) == sorted(names[claim] for claim in places if places[claim] == node)
+
+
+def test_check_start_finds_wrong_parameters_and_attaches_nothing(world, context):
+    volume = world.add_volume("data")
+    assert AGENT.perform("start", context("disk", "n1", claim="data")).rc is Ocf.OK
+    assert AGENT.perform("check-start", context("disk", "n2", claim="data")).rc is Ocf.OK
+    for name in ("claim", "namespace", "pv"):
+        result = AGENT.perform("check-start", context("disk", "n2", **{"claim": "data", name: "typo"}))
+        assert result.rc is not Ocf.OK
+        assert "not found" in result.reason
+    assert where(world.kube, volume) == [("n1", True)]

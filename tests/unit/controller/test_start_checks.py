@@ -159,3 +159,103 @@ def test_refusal_names_the_obstacles_of_both_the_start_and_the_switchover():
     day.executor.check_start = refuse
     with pytest.raises(Refusal, match=r"PodSecurity; .*global read lock"):
         day.order("standby", node="n2", on=True)
+
+
+def refuse_typos(op):
+    return refuse(op) if "typo" in str(op.params) else at_once(lambda: OpResult(op, Ocf.OK, ExecStatus.DONE))
+
+
+TYPOS = [("service: rw", "service: typo"), ("old-", "typo-")]
+PREREQUISITE = "  - {id: h, agent: pod, params: {image: typo}}\nconstraints:\n  - order: {first: h, then: a}"
+
+
+@pytest.mark.parametrize(
+    ("base", "old", "new"),
+    [
+        *((base, *typo) for base in ("group", "pair") for typo in TYPOS),
+        *((base, "constraints:", PREREQUISITE) for base in ("group", "pair")),
+        ("group", "- {id: db", "- {id: logs, agent: volume, params: {claim: typo}}\n      - {id: db"),
+        ("group", "- {id: svc", "- {id: app, agent: pod, params: {image: typo}}\n      - {id: svc"),
+        ("pair", "- {id: db", "- {id: logs, agent: volume, params: {claim: 'typo{instance}'}}\n        - {id: db"),
+    ],
+)
+def test_wrong_disk_service_or_new_member_stops_nothing(base, old, new):
+    day = serve(base, refuse_typos)
+    day.change(old, new)
+    day.rest()
+    assert day.trace == []
+    assert "start-impossible" in [finding.code for finding in Desk(day).look().findings]
+    del day.executor.check_start
+    day.advance(6)
+    day.rest()
+    assert any(line.startswith("start") for line in day.trace)
+
+
+@pytest.mark.parametrize("typo", TYPOS)
+@pytest.mark.parametrize("fault", ["node", "master"])
+def test_pending_check_of_a_disk_or_service_delays_no_failover(typo, fault):
+    day = serve("pair", lambda _op: Future())
+    day.change(*typo)
+    day.advance()
+    (master,), began = day.masters(), day.time
+    day.lose(master[1]) if fault == "node" else day.sick.add(master)
+    day.until(lambda: bool(day.ops("start", "svc")))
+    assert day.time - began < 7
+
+
+@pytest.mark.parametrize("fault", ["node", "db"])
+def test_serving_dependent_causes_no_check_of_a_recovery(fault):
+    order = "order: {first: a, then: app, symmetrical: false}"
+    day = SetDay(file_with("group", ON_N1, "app", order, "location: {resource: app, node: n3, score: 50}"))
+    day.rest()
+    day.executor.check_start = lambda op: refuse_typos(op) if op.resource == "app" else refuse(op)
+    day.lose("n1") if fault == "node" else day.sick.add(("db", "n1"))
+    day.until(lambda: bool(day.ops("start", "svc")))
+
+
+def test_group_with_only_its_disk_left_is_not_checked():
+    day = serve(check=refuse_typos)
+    day.change("n1, score: 50", "n2, score: INFINITY")
+    day.hold("stop disk")
+    day.lead()
+    day.executor.check_start = refuse
+    day.rest()
+    assert day.where("svc") == ["n2"]
+
+
+@pytest.mark.parametrize("event", ["switchover", "replica fails", "standby"])
+def test_service_with_a_wrong_parameter_stays_with_the_primary(event):
+    day = serve("pair", refuse_typos)
+    day.change(*TYPOS[0])
+    day.rest()
+    if event == "switchover":
+        day.order("switchover", resource="a")
+    elif event == "standby":
+        day.change("[n1,", "[{name: n1, standby: true},")
+    else:
+        day.sick.add(("db:1", "n2"))
+    day.rest()
+    assert (day.masters(), day.sick) == ([("db:0", "n1")], set())
+    assert "stop svc@n1" not in day.trace
+
+
+def test_switchover_does_not_check_an_unchanged_service():
+    day = serve("pair")
+    (before,) = day.where("svc")
+    day.order("switchover", resource="a")
+    day.rest()
+    assert [node for _, node in day.masters()] == day.where("svc") != [before]
+
+
+def test_primary_is_not_restarted_while_the_restarted_replica_waits():
+    day = serve("pair", refuse_typos)
+    masters = day.masters()
+    day.change("old-", "new-")
+    day.until(lambda: any(op.task == "start" for op in day.executor.busy()))
+    (start,) = day.executor.busy()
+    day.executor.in_flight.remove(start)
+    day.leader.operation_ended(OpResult(start, Ocf.ERR_GENERIC, ExecStatus.DONE, "no claim", waiting=True))
+    for _ in range(10):
+        day.advance()
+    assert [op for op in day.executor.busy() if op.task in ("stop", "demote")] == []
+    assert day.masters() == masters
