@@ -26,6 +26,11 @@ def bar_id(resource: str, node: str) -> str:
     return f"{_PREFIX}-{resource}-on-{node}"
 
 
+def without_bars(cib: Cib) -> Cib:
+    """Return the configuration without the rules of `with_bars`."""
+    return replace(cib, constraints=tuple(each for each in cib.constraints if not each.id.startswith(_PREFIX)))
+
+
 def with_bars(cib: Cib, bars: Bars) -> Cib:
     """The configuration with a location rule for each."""
     ids, nodes = {primitive.id for primitive in primitives(cib)}, {node.name for node in cib.nodes}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from hamgr.cib.instances import number_of
@@ -66,6 +66,16 @@ def _mounted(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Iterator[
     return claims_among(listed_in(pod_spec(primitive, workloads), "volumes"))
 
 
+def find_barred_nodes(spec: Mapping[str, Any], disks: Sequence[Obj], nodes: Mapping[str, Obj]) -> dict[str, str]:
+    """Return the nodes that a pod spec or its PersistentVolumes exclude, each with the reason."""
+    found = {}
+    for name, node in nodes.items():
+        barriers = (why_not_for_volume(disk, node) for disk in disks)
+        if why := why_not_for_pod(spec, node) or next(filter(None, barriers), ""):
+            found[name] = why
+    return found
+
+
 def find_bars(
     cib: Cib,
     nodes: Mapping[str, Obj],
@@ -83,9 +93,7 @@ def find_bars(
     for primitive in primitives(cib):
         spec = pod_spec(primitive, workloads)
         disks = [volumes[claim] for claim in claims_used(primitive, workloads, agents) if claim in volumes]
-        for name, node in nodes.items():
-            barriers = (why_not_for_volume(disk, node) for disk in disks)
-            why = why_not_for_pod(spec, node) or next(filter(None, barriers), "")
-            if why and not stays(primitive.id, name):
+        for name, why in find_barred_nodes(spec, disks, nodes).items():
+            if not stays(primitive.id, name):
                 found.setdefault(primitive.id, {})[name] = why
     return found

@@ -84,7 +84,9 @@ def assemble(
             peers=peers.of,
             orders=peers.orders_for,
             record=lambda resource: StoredRecord(deps.store, leadership, SETS + resource),
-            templates=lambda instance: StoredRecord(deps.store, leadership, TEMPLATES + instance),
+            templates=lambda instance: StoredRecord(
+                deps.store, leadership, TEMPLATES + instance, lambda *changed: post(StoreChanged(*changed))
+            ),
         ),
         workers=settings.workers,
         clock=deps.clock,

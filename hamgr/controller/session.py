@@ -14,7 +14,7 @@ from hamgr.api.status import Finding
 from hamgr.cib.model import Footprint
 from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
-from hamgr.cluster.state import STATE
+from hamgr.cluster.state import STATE, TEMPLATES
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
 from hamgr.controller.assembly import Past, assemble, make_fences
@@ -109,7 +109,7 @@ class LeaderSession:
         """
         store, post = deps.store, loop.post
         self.resets = store.resets  # of the store, when all was read
-        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE)
+        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE, TEMPLATES)
         self._past = Past({prefix: store.read(prefix) for prefix in read}, records, past_fences)
         leadership.keep()  # in a large cluster each step of the way in takes its time
         self._deps = deps
@@ -181,6 +181,8 @@ class LeaderSession:
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
         self._background.begin(self._parts.cluster.namespaces, disks)
         self._requests.note(snapshots[REQUESTS])
+        for key, value in snapshots[TEMPLATES].values.items():
+            self._disk_care.note_template_history(key.removeprefix(TEMPLATES), value)
         for prefix in (MEMBERS, PROMISES, HOSTS, CONFIG, REQUESTS):
             self._watches.append(self._deps.store.watch(snapshots[prefix], self._on_store))
         del self._past  # megabytes in a large cluster
@@ -382,6 +384,9 @@ class LeaderSession:
         for change in changes:
             if change.key.startswith(HOSTS):  # something is wrong with that machine, or no more
                 self._parts.executor.poke_node(change.key.removeprefix(HOSTS))
+            elif change.key.startswith(TEMPLATES):
+                value = None if change.entry is None else change.entry.value
+                self._disk_care.note_template_history(change.key.removeprefix(TEMPLATES), value)
         if any(change.key == CONFIG for change in changes):
             self._configure(self._deps.store.read(CONFIG))
             self._parts.transitions.reschedule(CONFIGURED)

@@ -9,12 +9,16 @@ from typing import Any
 from hamgr.store.errors import CompareFailed, Unreadable
 from hamgr.store.leadership import Leadership
 from hamgr.store.store import Store
+from hamgr.store.values import Change, Entry
+from hamgr.store.watch import OnChange
 
 
 class StoredRecord:
     """One JSON object under one key. It is not shared between threads: each makes its own."""
 
-    def __init__(self, store: Store, leadership: Leadership, key: str) -> None:
+    def __init__(self, store: Store, leadership: Leadership, key: str, on_write: OnChange | None = None) -> None:
+        """on_write: is told of each `write`, as by a watch."""
+        self._on_write = on_write
         self._store = store
         self._leadership = leadership
         self._key = key
@@ -34,6 +38,8 @@ class StoredRecord:
             self.read()
         assert self._revision is not None
         self._revision = self._leadership.fenced_txn({self._key: dict(value)}, compares={self._key: self._revision})
+        if self._on_write is not None:
+            self._on_write([Change(self._key, Entry(dict(value), self._revision, self._revision))], self._revision)
 
     def update(self, change: Callable[[dict[str, Any]], Mapping[str, Any]]) -> dict[str, Any]:
         """Read, change, write, again when somebody was faster; what is there then. Raises Deposed, StoreUnavailable."""

@@ -10,10 +10,12 @@ from typing import Any
 from hamgr.executor.agent import PLANNED_STOP, STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import MISCONFIGURED, UNSTARTABLE
+from hamgr.kube.affinity import why_not_for_pod
 from hamgr.kube.errors import Conflict, KubeError
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
     ANNOTATION_REJECTED,
+    NODE,
     POD,
     Obj,
     annotations_of,
@@ -55,7 +57,10 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
     def check_start(self, ctx: ActionContext) -> ActionResult:
         """Check the current template, which a planned start tries first."""
         with suppress(TemplateError):  # reported below
-            ctx = _pin(ctx, self._current_template(ctx))
+            ctx = _pin(ctx, template := self._current_template(ctx))
+            nodes = access(ctx).cache.list(NODE)  # if it fits another node, the start is placed there after the stop
+            if (why := _find_misfit(ctx, template)) and all(why_not_for_pod(template["spec"], n) for n in nodes):
+                return ActionResult(Ocf.ERR_GENERIC, f"{why}, and no other node fits either")
         return super().check_start(ctx)
 
     def start(self, ctx: ActionContext) -> ActionResult:
@@ -97,7 +102,7 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         if has_other_claims(served, new):  # the old template would serve other data
             _update(ctx, irreversible=True)
             return self._start_template(ctx, new)
-        if (why := self._find_obstacle(ctx, new)) and not self._find_obstacle(ctx, served):
+        if why := self._find_drawback(ctx, new, served):
             self._reject(ctx, new, why)
             return None
         images = changed_images(served, new)
@@ -159,6 +164,9 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         with suppress(KubeError, TemplateError):
             if (served := _read(ctx).served) is not None and STILL_CONFIGURED in ctx.meta:  # it has left the file
                 _update(ctx, **TemplateHistory().to_json())
+            elif served is not None and (crashed := self._find_crashed_trial(ctx, served)):
+                rejected = annotations_of(crashed)[ANNOTATION_LENT]
+                _update(ctx, planned=False, rejected=rejected, reason=judge_pod(crashed).why)
             elif served is not None and PLANNED_STOP not in ctx.meta:
                 _update(ctx, planned=False)
             elif served is not None:
@@ -166,6 +174,13 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
                 if ctx.text("template_from") and self._current_template(ctx) != served:
                     _delete_parked_pods(ctx)  # Kubernetes would start the old template as soon as the disk is free
         return super().stop(ctx)
+
+    def _find_crashed_trial(self, ctx: ActionContext, served: Obj) -> Obj | None:
+        """Return the crashing pod of a workload's new template, whose trial a change of leader has interrupted."""
+        pod = self._our_pod(ctx) if ctx.text("template_from") and _read(ctx).planned else None
+        if pod is None or ANNOTATION_LENT not in annotations_of(pod) or _is_made_of(pod, served):
+            return None
+        return pod if judge_pod(pod).state is PodState.CRASHING and not _read(ctx).irreversible else None
 
     def park(self, ctx: ActionContext) -> ActionResult:
         """Park the template that last served; nothing while a workload's new one is on trial."""
@@ -206,6 +221,11 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
             f"{MISCONFIGURED}{ctx.name}": _describe_rollback(history) if is_rejected else None,
         }
 
+    def _find_drawback(self, ctx: ActionContext, template: Obj, other: Obj) -> str:
+        """Return why a template cannot start on this node while the other one can, or an empty string."""
+        why = _find_misfit(ctx, template) or self._find_obstacle(ctx, template)
+        return why if why and not (_find_misfit(ctx, other) or self._find_obstacle(ctx, other)) else ""
+
     def _find_obstacle(self, ctx: ActionContext, template: Obj) -> str:
         """Return why no pod of this template could be created now, or an empty string. Raises KubeError."""
         try:
@@ -230,7 +250,14 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         if chosen == current:
             return chosen
         # The old template's ConfigMap may be pruned, or a policy may refuse it: an untried one beats an outage.
-        return current if self._find_obstacle(ctx, chosen) and not self._find_obstacle(ctx, current) else chosen
+        return current if self._find_drawback(ctx, chosen, current) else chosen
+
+
+def _find_misfit(ctx: ActionContext, template: Obj) -> str:
+    """Return why a template excludes this node, or an empty string."""
+    node = access(ctx).cache.get(NODE, ctx.node)
+    why = "" if node is None else why_not_for_pod(template["spec"], node)
+    return why and f"the template does not fit {ctx.node} ({why})"
 
 
 def _has_history(ctx: ActionContext) -> bool:

@@ -44,6 +44,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
+from hamgr.planner.placement.template_bars import Served, choose_bars, find_misfits, list_choices, read_served
 
 _LOOK_EVERY_S = 3.0
 _SHARE = 0.005  # of the loop's time at most, while it has a transition to see to
@@ -144,6 +145,9 @@ class DiskCare:
         self._seen_shared: list[Sharing] = []
         self._spared: set[tuple[str, str]] = set()  # instance and node: a bar would be there if it did not run
         self._is_configured_anew = False
+        self._histories: dict[str, Served] = {}  # by instance
+        self._barred_for: Cib | None = None  # the input of the last look at the bars; None: a history is newer
+        self._templates_seen = 0
 
     def advance(self) -> None:
         """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
@@ -163,7 +167,10 @@ class DiskCare:
         self._look_at_bars(cib, cache)
         ordered = self._look_at_finalizers(cib, cache)
         pods = cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}) if lent[0] else ()
-        is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0])
+        choices, bars = self._disks.template_choices, self._cluster_state.bars
+        misfits = find_misfits(self._cluster.cib(ruled=False), bars, choices, int(self._parts.now())) if choices else {}
+        self._disks.misfits = misfits
+        is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0], misfits)
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
             self._seen_shared = shared
@@ -180,12 +187,27 @@ class DiskCare:
         """The next start may be by another template or claim, which is for other nodes."""
         self._is_configured_anew = True
 
+    def note_template_history(self, instance: str, value: object) -> None:
+        """Take over what an agent has stored about an instance's templates."""
+        self._histories.pop(instance, None)
+        self._barred_for = self._settled = None
+        if (served := read_served(value)) is not None:
+            self._histories[instance] = served
+            namespace, _, workload = served.source.partition("/")
+            if served.planned and workload:  # it may have been changed just before the restart
+                self._workloads.refresh((namespace, workload))
+
     def look_before_starts(self) -> None:
         """Before a round: see to the bars at once under a new cluster file, and when something has stopped on a node
-        that could have it only because it ran there."""
+        that could have it only because it ran there. While a resource's templates fit different nodes, any change
+        may decide between them."""
+        if self._cache is None or self._cluster.configuration is None:
+            return
+        self._template_changes.end_failed_rollouts(self._histories, self._workloads.known)
         entries = (entry for name, node in self._spared for entry in self._entries(name, node))
         is_due = self._is_configured_anew or not all(map(history.may_run, entries))
-        if is_due and self._cache is not None and self._cluster.configuration is not None:
+        is_due |= self._templates_seen != self._workloads.template_changes
+        if is_due or (self._disks.template_choices and self._cluster.cib() != self._barred_for):
             self._is_configured_anew = False
             self._look_at_bars(self._cluster.cib(), self._cache)
 
@@ -193,7 +215,9 @@ class DiskCare:
         return [entry for entry in self._cluster_state.state(node).resources if entry.id == resource]
 
     def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
-        volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache).items() if pv is not None}
+        self._barred_for, self._templates_seen = cib, self._workloads.template_changes
+        served = (claim for each in self._histories.values() for claim in each.claims)
+        volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache, more=served).items() if pv is not None}
         nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
         active = once(partial(running_on, cib, now=int(self._parts.now())))
         self._spared.clear()
@@ -203,7 +227,12 @@ class DiskCare:
                 self._spared.add((resource, node))
             return is_active
 
-        bars = find_bars(cib, nodes, volumes, self._workloads.known(), stays, self._cluster.agents)
+        known, agents = self._workloads.known(), self._cluster.agents
+        current = find_bars(cib, nodes, volumes, known, lambda *_: False, agents)
+        choices = list_choices(cib, nodes, volumes, known, agents, self._histories, current)
+        self._disks.template_choices = choices
+        unruled = self._cluster.cib(ruled=False) if choices else cib  # the planner lifts rules that leave no node
+        bars = choose_bars(unruled, current, choices, stays, int(self._parts.now()))
         if bars != self._cluster_state.bars:
             self._cluster_state.set_bars(bars)
             self._transitions.reschedule("node eligibility has changed (labels, node affinity of templates or volumes)")

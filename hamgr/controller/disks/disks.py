@@ -25,6 +25,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.nodes import lacking_drivers
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
+from hamgr.planner.placement.template_bars import Choice
 from hamgr.scheduler.unpack.status import unpack
 
 
@@ -39,6 +40,13 @@ class Disks:
         self._cache = cache
         self._workloads = workloads
         self.timing = DiskTiming(parts, cache, workloads)
+        self.template_choices: Mapping[str, Choice] = {}  # kept current by `DiskCare`
+        self.misfits: Mapping[str, str] = {}  # likewise: why a resource's new template fits no available node
+
+    def refresh_templates(self, resources: Collection[str]) -> None:
+        """Have the workloads of these resources read again at once."""
+        for source in {source for name, source in lenders(self._cluster.cib()).items() if name in resources}:
+            self._workloads.refresh(source)
 
     def findings(self, cib: Cib) -> Iterator[Finding]:
         """For the status. From any thread."""
@@ -51,6 +59,7 @@ class Disks:
         lent_by = lenders(cib)
         yield from findings.busy_workloads(lent_by, self._workloads.known())
         yield from findings.missing_workloads(lent_by, self._workloads.missing())
+        yield from findings.misfit_templates(self.misfits)
         yield from findings.doubled_disks(disks, cache.list(PV))
         yield from findings.attached_twice(disks, cache.list(VOLUME_ATTACHMENT))
         yield from findings.shared_disk_findings(self.shared(cib))

@@ -103,6 +103,13 @@ def missing_workloads(lenders: Mapping[str, Source], missing: Collection[Source]
             yield Finding("missing-workload", text, resource=resource)
 
 
+def misfit_templates(misfits: Mapping[str, str]) -> Iterator[Finding]:
+    """New templates that fit no available node. misfits: the reason, by resource."""
+    for resource, why in misfits.items():
+        text = f"the new template of {resource} fits no available node ({why}): it cannot be restarted or moved"
+        yield Finding("start-impossible", f"{text}, and fails over with the previous one", resource=resource)
+
+
 @dataclass(frozen=True, slots=True)
 class Sharing:
     """A disk that the pods of several resources write to. first: who may have it; others: who is not started."""

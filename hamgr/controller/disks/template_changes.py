@@ -1,12 +1,12 @@
-"""Reacts to a change of a workload's template: clears failures, and restarts the pods of an adopted workload."""
+"""Reacts to a change of a workload's template: clears failures, restarts adopted pods, ends a failed rollout."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
-from hamgr.cluster.pod_specs import Source
+from hamgr.cluster.pod_specs import Source, source_of
 from hamgr.controller.parts import Parts
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
@@ -19,6 +19,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.workloads import is_adopted
+from hamgr.planner.placement.template_bars import Served
 
 _SETTLED_S = 12.0  # longer than a workload's copy is old: a pod may be newer than that copy
 
@@ -54,10 +55,41 @@ class TemplateChanges:
                 self._parts.recorder.emit("template-changed", text, node=node, resource=name)
                 self._parts.transitions.reschedule(text)
 
+    def end_failed_rollouts(
+        self, histories: Mapping[str, Served], workloads: Callable[[], Mapping[Source, Obj]]
+    ) -> None:
+        """Cancel the pending restarts of a set once its current template has failed on one instance."""
+        for name, served in histories.items():
+            primitive = self._parts.cluster.configured.primitives.get(name) if served.rejected else None
+            source = None if primitive is None or name == base_of(name) else source_of(primitive)
+            if source is not None and served.rejected == lent_template(workloads().get(source, {})):
+                self._cancel_restarts_after(name)
+
+    def _cancel_restarts_after(self, failed: str) -> None:
+        states = self._parts.cluster_state
+        entries = ((node, entry) for node in states.memberships for entry in states.state(node).resources)
+        active = [(node, e) for node, e in entries if base_of(e.id) == base_of(failed) and history.is_active(e)]
+        if all(history.was_made_outdated(entry) for _, entry in active if entry.id == failed):
+            return  # a later restart, which tries the template again
+        reseeded = {order.resource for order in states.overrides.orders if order.name == "reseed"}
+        for node, entry in active:
+            if history.was_made_outdated(entry) and not history.is_unsure(entry) and entry.id not in reseeded:
+                states.set_state(history.no_longer_outdated(states.state(node), entry.id))
+                text = f"the restart of {entry.id} is canceled: the new template failed on {failed}"
+                self._parts.recorder.emit("template-changed", text, level="warning", node=node, resource=entry.id)
+                self._parts.transitions.reschedule(text)
+
     def restart_adopted(
-        self, pods: Iterable[Obj], lenders: Mapping[str, Source], workloads: Mapping[Source, Obj]
+        self,
+        pods: Iterable[Obj],
+        lenders: Mapping[str, Source],
+        workloads: Mapping[Source, Obj],
+        misfits: Collection[str],
     ) -> bool:
-        """Plan one restart of each ready pod whose adopted workload has a new template. Return whether some wait."""
+        """Plan one restart of each ready pod whose adopted workload has a new template. Return whether some wait.
+
+        misfits: the instances whose new template fits no available node.
+        """
         states, now, earlier = self._parts.cluster_state, self._parts.clock(), self._differs_since
         self._differs_since = {}
         for pod in pods:
@@ -76,7 +108,7 @@ class TemplateChanges:
                 continue
             key = uid_of(pod), lent
             self._differs_since[key] = earlier.get(key, now)
-            if now - self._differs_since[key] >= _SETTLED_S:
+            if now - self._differs_since[key] >= _SETTLED_S and name not in misfits:
                 self._restarted[name] = key
                 states.set_state(history.outdated(states.state(node), name))
                 text = f"the template of {lenders[name][1]} has changed: a restart of {name} is planned"

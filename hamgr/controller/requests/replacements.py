@@ -11,9 +11,13 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.controller.leader import Leader
 from hamgr.controller.requests.refusal import Refusal
+from hamgr.planner.placement.template_bars import find_misfits
 from hamgr.planner.preview import parts
+from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
 from hamgr.scheduler.transition import GraphAction
+
+_REREAD_S = 1.5  # for a template that was corrected just before the request
 
 
 class ChecksPending(Exception):
@@ -26,6 +30,7 @@ class Replacements:
     def __init__(self, leader: Leader, clock: Callable[[], float]) -> None:
         self._observe = leader.observe
         self._checks = leader.start_checks
+        self._disks = leader.disks
         self._clock = clock
         self._pending: dict[object, tuple[float, tuple[GraphAction, ...]]] = {}  # by request: since when, for what
 
@@ -44,13 +49,42 @@ class Replacements:
         """Raises ChecksPending."""
         earlier = self._pending.pop(request, None)
         since, starts = earlier or (self._clock(), self._list_starts(request))
-        if (obstacles := self._checks.check(starts, since)) is None:
-            self._pending[request] = since, starts
-            raise ChecksPending
-        return tuple(obstacles.values())
+        if earlier is None:
+            self._disks.refresh_templates({start.resource for start in starts})
+        if obstacles := self._checks.check(starts, since):
+            return tuple(obstacles.values())
+        if obstacles is not None:
+            misfits = self._find_misfits(request, starts)
+            if not misfits or self._clock() - since >= _REREAD_S:
+                return misfits
+        self._pending[request] = since, starts
+        raise ChecksPending
+
+    def _find_misfits(self, request: object, starts: tuple[GraphAction, ...]) -> tuple[str, ...]:
+        """Check the nodes of the new templates. The plan cannot: until the stop it goes by those that served."""
+        started = {(start.resource, start.node) for start in starts}
+        choices = {
+            name: self._disks.template_choices[name] for name, _ in started if name in self._disks.template_choices
+        }
+        if not choices:
+            return ()
+        if isinstance(request, api.Move):
+            for name, choice in choices.items():
+                if (name, request.node) in started and (why := choice.current.get(request.node)):
+                    return (f"the new template of {name} does not fit {request.node} ({why})",)
+        after, _ = self._assume(request)
+        misfits = find_misfits(plan(after).cib, after.records.bars, choices, after.now)
+        return tuple(f"the new template of {name} fits no available node ({why})" for name, why in misfits.items())
 
     def _list_starts(self, request: object) -> tuple[GraphAction, ...]:
         """Return the starts that the request causes, and those already planned for what it names."""
+        if isinstance(request, api.Standby) and not request.on:
+            return ()
+        (after, named), blocked = self._assume(request), self._checks.obstacles
+        return tuple(s for s in plan(after).checks if s.resource not in blocked or base_of(s.resource) in named)
+
+    def _assume(self, request: object) -> tuple[Snapshot, tuple[str, ...]]:
+        """Return the planner's input with the request in force, and the resources that the request names."""
         before = self._observe()
         overrides, cib, states = before.records.overrides, before.configured.cib, before.records.member_states
         match request:
@@ -68,6 +102,5 @@ class Replacements:
                 instances = [name for name in before.configured.primitives if base_of(name) in named]
                 after = before.with_states(reduce(history.outdated, instances, state) for state in states)
             case _:
-                return ()
-        blocked = self._checks.obstacles
-        return tuple(s for s in plan(after).checks if s.resource not in blocked or base_of(s.resource) in named)
+                return before, ()
+        return after, named

@@ -7,11 +7,12 @@ from dataclasses import replace
 import pytest
 from fixtures.replicated_set import MemoryRecord
 from hamgr_agents.pod import PodAgent
+from hamgr_agents.pods import rollout
 
 from hamgr.executor.agent import PLANNED_STOP, PREVIEW, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.objects import ADOPTED_GATE, CONFIG_MAP, DEPLOYMENT, POD, lent_template
-from hamgr.kube.pods import PodState
+from hamgr.kube.pods import Judgment, PodState
 
 
 class Picky(PodAgent):
@@ -30,10 +31,15 @@ class Database:
         self.kube, self.context, self.inline, self.record = world.kube, context, inline, MemoryRecord()
         self.template = None
 
-    def define(self, argument, image="db:1", **more):
+    def define(self, argument, image="db:1", node=None, **more):
         mounts = [{"name": "data", "mountPath": "/data"}]
         container = {"name": "main", "image": image, "args": [argument], "volumeMounts": mounts, **more}
         spec = {"containers": [container], "volumes": [{"name": "data", "hostPath": {"path": "/data"}}]}
+        if node:
+            terms = {
+                "nodeSelectorTerms": [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}]
+            }
+            spec["affinity"] = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}
         is_new, self.template = self.template is None, {"metadata": {"labels": {"app": "db"}}, "spec": spec}
         spec = {"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": self.template}
         if is_new:
@@ -87,6 +93,24 @@ def test_a_template_that_cannot_start_gives_way_to_the_other(db):
     db.define("new", "db:2")
     db.kube.delete(CONFIG_MAP.path("settings", "default"), uid=created["metadata"]["uid"], grace=0)
     assert db.restart(planned=False)[1] == "new"
+
+
+@pytest.mark.parametrize(("node", "rc"), [("n2", Ocf.OK), ("typo", Ocf.ERR_GENERIC)])
+def test_a_template_must_fit_some_node_and_is_tried_only_there(db, node, rc):
+    db.define("new", node=node)
+    assert PodAgent().perform("check-start", db.context("db", "n1", template_from="deployment/db")).rc is rc
+    result, argument = db.restart(planned=True)
+    assert (argument, "does not fit n1" in result.reason) == ("old", True)
+
+
+def test_a_trial_that_crashed_under_the_last_leader_is_not_repeated(db, monkeypatch):
+    before = db.record.read()
+    db.define("new")
+    db.restart(planned=True)
+    db.record.update(lambda _: before | {"planned": True})
+    monkeypatch.setattr(rollout, "judge_pod", lambda _pod: Judgment(PodState.CRASHING, "keeps crashing"))
+    result, argument = db.restart(planned=True)
+    assert (argument, result.reason.endswith("keeps crashing")) == ("old", True)
 
 
 def test_a_workload_with_replicas_lends_its_template_to_a_preview_and_once_adopted(db):
