@@ -57,7 +57,7 @@ class Initializing(SetCluster):
         spec = deployment["spec"]["template"]["spec"]
         spec["volumes"].append({"name": "seed", "configMap": {"name": "seed"}})
         spec["containers"][0]["volumeMounts"].append({"name": "seed", "mountPath": "/docker-entrypoint-initdb.d"})
-        self.request("put", DEPLOYMENT, deployment)
+        self.request("patch", DEPLOYMENT, {"spec": deployment["spec"]})
         super()._apply()
         self.wait(lambda: any(map(has_run, self.pods())), PATIENCE_S, "the initialization")
         self.first = node_of(next(filter(has_run, self.pods())))
