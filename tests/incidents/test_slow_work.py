@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, running, shell
+from fixtures.mariadb_cluster import PATIENCE_S, running, shell
 from hamgr_sandbox.demo.cluster import DemoCluster
 
-from hamgr.kube.objects import CONFIG_MAP
 from hamgr.kube.pods import has_run, node_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(600)]
@@ -47,16 +46,20 @@ def test_a_slow_entry_point_finishes_and_its_server_is_stopped_by_sql(stage):
     assert not [event.text for event in stage.events() if "whole grace period" in event.text]
 
 
-class Initializing(SetCluster):
-    """Its first initialization outlasts the start timeout, and is disturbed in several ways."""
+INITIALIZE_ONCE = """
+cd /var/lib/mysql
+[ -e begun ] || { touch begun; sleep 135; touch complete; }
+test -e complete
+exec sh /usr/local/bin/mariadb-entrypoint mariadbd
+"""
+
+
+class Initializing(DemoCluster):
+    """Its first initialization outlasts the start timeout, and is disturbed. If it is killed, no pod ever serves."""
 
     def _apply(self):
-        script = {"metadata": {"name": "seed"}, "data": {"seed.sql": "DO SLEEP(145); CREATE DATABASE complete;"}}
-        self.request("post", CONFIG_MAP.collection("default"), script)
         deployment = self.request("get", DEPLOYMENT)
-        spec = deployment["spec"]["template"]["spec"]
-        spec["volumes"].append({"name": "seed", "configMap": {"name": "seed"}})
-        spec["containers"][0]["volumeMounts"].append({"name": "seed", "mountPath": "/docker-entrypoint-initdb.d"})
+        deployment["spec"]["template"]["spec"]["containers"][0]["command"] = ["sh", "-ec", INITIALIZE_ONCE]
         self.request("patch", DEPLOYMENT, {"spec": deployment["spec"]})
         super()._apply()
         self.wait(lambda: any(map(has_run, self.pods())), PATIENCE_S, "the initialization")
@@ -71,6 +74,4 @@ class Initializing(SetCluster):
 def test_a_first_initialization_ends_before_a_move_and_a_new_template(tmp_path):
     with running(Initializing(tmp_path / "sandbox")) as stage:
         stage.finish()
-        pod = stage.active_pod()
-        assert node_of(pod) != stage.first
-        assert stage.ask_pod(pod, "SHOW DATABASES LIKE 'complete'")
+        assert node_of(stage.active_pod()) != stage.first

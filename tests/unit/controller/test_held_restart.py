@@ -18,6 +18,10 @@ def refuse_typos(monkeypatch):
     monkeypatch.setattr(ModelExecutor, "check_start", check)
 
 
+def refuse(_executor, op):
+    return at_once(lambda: OpResult(op, Ocf.ERR_GENERIC, ExecStatus.DONE))
+
+
 def hold_restart(base):
     day = SetDay(file_with(base))
     day.rest()
@@ -51,9 +55,7 @@ def test_a_new_leader_monitors_what_cannot_move(monkeypatch, base, role):
     day.rest()
     before, node = list_monitors(day), day.where("svc")[0]
     for name in ("check_start", "check_switchover"):
-        monkeypatch.setattr(
-            ModelExecutor, name, lambda _, op: at_once(lambda: OpResult(op, Ocf.ERR_GENERIC, ExecStatus.DONE))
-        )
+        monkeypatch.setattr(ModelExecutor, name, refuse)
     day.apply(file_with(base, f"location: {{resource: a, role: {role}, node: {node}, score: -INFINITY}}"))
     day.rest()
     day.lead()
@@ -99,3 +101,16 @@ def test_a_failover_promotes_the_running_replica():
 
 def test_status_says_that_the_changed_definition_cannot_fail_over():
     assert any("cannot fail over" in finding.text for finding in Desk(hold_restart("group")).look().findings)
+
+
+def test_a_failing_check_does_not_hold_what_the_last_leader_has_stopped(monkeypatch):
+    day = SetDay(file_with("group"))
+    day.rest()
+    (node,) = day.where("db")
+    day.order("ban", resource="a", node=node)
+    day.hold("stop db")
+    day.truth.discard(("db", node))
+    monkeypatch.setattr(ModelExecutor, "check_start", refuse)
+    day.lead()
+    day.rest()
+    assert day.where("db") == day.where("svc") not in ([], [node])
