@@ -29,6 +29,7 @@ from hamgr_sandbox.errors import SandboxError
 WHOLE_TIMEOUT_S = 60.0
 _KUBELET_BACKOFF_S = 122.0  # the longest pause of a real kubelet between two attempts to mount a volume
 _SLEEPS_S = 60.0  # MariaDB, whenever it has found its disk full, and for however short a time it was
+_ATTACH_EVENT_S = 240.0  # hamgr parks no pod for this long if Kubernetes sends no event for the disk's attach
 _CLEAN_UP_EVERY_S = 4.0
 _LOOK_S = 0.25
 _READS = 3
@@ -235,11 +236,13 @@ class Play:
         """Wait until nothing is missing, tidying up as an operator would; what still is missing when patience ends."""
         self._whole_since = began = time.monotonic()
         self._last_missing = ""
-        tidied = float("-inf")
+        tidied, patience_s = float("-inf"), self._patience_s
         while (now := time.monotonic()) - self._whole_since < _WHOLE_FOR_S:
             if missing := self._missing(client):
                 self._last_missing = missing
-                if now - began > self._patience_s:
+                if now - began > patience_s and self._awaits_attach_event() and _is_served(client, _WRITE_S):
+                    patience_s = self._patience_s + _ATTACH_EVENT_S
+                if now - began > patience_s:
                     return missing
                 if now - tidied > _CLEAN_UP_EVERY_S:
                     tidied = now
@@ -247,6 +250,12 @@ class Play:
                 self._whole_since = time.monotonic()  # tidying up takes a while
             time.sleep(_LOOK_S)
         return ""
+
+    def _awaits_attach_event(self) -> bool:
+        """Return whether that wait is all that the status reports."""
+        status = self._harness.status()
+        texts = [finding.text for finding in status.found if finding.code not in _OF_THE_PAST] if status else []
+        return bool(texts) and all("kube-controller-manager has not yet reported" in text for text in texts)
 
     def _missing(self, client: Client) -> str:
         """The first thing that keeps the cluster from being whole; empty: it is whole."""
