@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import name_of
-from hamgr.planner.admission.replacements import defer_starts
-from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
+from hamgr.planner.admission.replacements import find_unavoidable
 from hamgr.planner.draft import Draft
 from hamgr.scheduler.transition import GraphAction
 
@@ -30,5 +29,4 @@ def find_stops_to_check(draft: Draft) -> Iterator[GraphAction]:
 def _is_voluntary(draft: Draft, stop: GraphAction) -> bool:
     whole = draft.plan.transition
     starts = (a for a in whole.actions if (a.task, a.resource) == ("start", stop.resource))
-    rest = defer_voluntary_stops(whole, defer_starts(whole, starts), set(), draft.plan.records.is_sound)
-    return stop.id not in {action.id for action in rest.actions}
+    return stop.id not in find_unavoidable(draft, starts)

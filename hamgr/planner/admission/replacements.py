@@ -28,8 +28,7 @@ def find_starts_to_check(draft: Draft) -> Iterator[GraphAction]:
     stops = [action for action in checkable if action.task == "stop" and not holds_disk(draft.snapshot.agents, action)]
     if not stops or not (starts := _find_needed_starts(draft, checkable, stops)):
         return
-    trial = defer_voluntary_stops(whole, defer_starts(whole, starts), set(), is_sound)
-    unavoidable = {action.id for action in trial.actions}
+    unavoidable = find_unavoidable(draft, starts)
     yield from _find_needed_starts(draft, checkable, [stop for stop in stops if stop.id not in unavoidable])
 
 
@@ -59,6 +58,13 @@ def _find_needed_starts(draft: Draft, actions: list[GraphAction], stops: list[Gr
 
     needed = with_what_precedes(whole.edges, own)
     return [start for start in starts if start.id in needed and is_in_doubt(start)]
+
+
+def find_unavoidable(draft: Draft, deferred: Iterable[GraphAction]) -> set[int]:
+    """Return the ids of the actions that would run even if these starts or promotions had to wait."""
+    whole = draft.plan.transition
+    rest = defer_voluntary_stops(whole, defer_starts(whole, deferred), set(), draft.plan.records.is_sound)
+    return {action.id for action in rest.actions}
 
 
 def defer_starts(transition: Transition, starts: Iterable[GraphAction]) -> Transition:

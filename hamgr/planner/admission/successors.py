@@ -8,8 +8,7 @@ from dataclasses import replace
 from hamgr.cib.instances import base_of
 from hamgr.clusterfile.agents import name_of
 from hamgr.executor.sets import SUCCESSOR, UNPROMOTED
-from hamgr.planner.admission.replacements import defer_starts
-from hamgr.planner.admission.voluntary_stops import defer_voluntary_stops
+from hamgr.planner.admission.replacements import find_unavoidable
 from hamgr.planner.draft import Draft
 from hamgr.scheduler.transition import GraphAction
 
@@ -31,8 +30,7 @@ def find_switchovers_to_check(draft: Draft) -> Iterator[tuple[GraphAction, Graph
 def _can_wait(draft: Draft, demotion: GraphAction, promotion: GraphAction) -> bool:
     """Return whether the primary and its clients' Service still serve, and no recovery needs the switchover."""
     whole = draft.plan.transition
-    rest = defer_voluntary_stops(whole, defer_starts(whole, [promotion]), set(), draft.plan.records.is_sound)
-    kept = {action.id for action in rest.actions}
+    kept = find_unavoidable(draft, [promotion])
     deferred = [action for action in whole.actions if action.kind == "rsc" and action.id not in kept]
     serving = {action.resource for action in deferred if action.task == "stop"}
     return demotion.id not in kept and all(action.resource in serving for action in deferred if action.task == "start")
