@@ -1,4 +1,4 @@
-"""A rolling upgrade from the last release, with that release's RBAC and a writing client."""
+"""A rolling upgrade from each recent release, with that release's RBAC and a writing client."""
 
 import os
 import signal
@@ -13,9 +13,9 @@ from hamgr import __version__
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 
 
-@pytest.fixture
-def old(tmp_path, monkeypatch):
-    monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release("06257755", tmp_path)))
+@pytest.fixture(params=["06257755", "fc6a1ab8"])
+def old(request, tmp_path, monkeypatch):
+    monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release(request.param, tmp_path)))
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
     monkeypatch.setattr(live_cluster, "RIGHTS", tmp_path / "source/config/rbac.yaml")
     cluster = live_cluster.LiveCluster(tmp_path, hamgrd_module="fixtures.switchable_daemon")
@@ -26,7 +26,8 @@ def old(tmp_path, monkeypatch):
 
 
 def test_the_database_keeps_running_and_fails_over_afterwards(old):
-    assert {node.version for node in old.status().nodes} == {"0.1.0"}
+    (version,) = {node.version for node in old.status().nodes}
+    assert version != __version__
     pod, leader = old.identity(), old.leader()
     with old.writing("upgrade") as writer:
         for node in sorted(old.sandbox.node_names, key=leader.__eq__):
