@@ -37,8 +37,10 @@ setup-tests:
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
 test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two cores)
-	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS)
-	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS)
+	failed=0; \
+	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || failed=$$?; \
+	exit $$failed
 
 test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
@@ -66,8 +68,8 @@ lint: setup ## ruff, mypy, import-linter
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 
-unit: setup ## only the fast tests
-	$(BIN)/pytest tests/unit tests/scheduler $(PYTEST_ARGS)
+unit: setup ## only the fast tests, in parallel
+	$(SIDE_BY_SIDE) -n 3 -m "not long" tests/unit tests/scheduler $(PYTEST_ARGS)
 
 docs: setup ## regenerate docs/agents.md, docs/reference-options.md, several tables, pictures
 	$(BIN)/python tools/agent_docs.py
