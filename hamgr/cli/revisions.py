@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import getpass
 import socket
+import time
+from contextlib import suppress
 from datetime import UTC, datetime
 
 from hamgr.api.exits import Exit
 from hamgr.api.names import unknown
 from hamgr.cli.exits import CommandError
-from hamgr.store.errors import CompareFailed
+from hamgr.cli.last_status import last_status
+from hamgr.store.errors import CompareFailed, StoreError
 from hamgr.store.revisions import CONFIG, Revision, current, history, owner
 from hamgr.store.store import Store
+
+_STATUS_WAIT_S = 3.0
+_POLL_S = 0.05
 
 
 def revision(store: Store, number: int) -> Revision:
@@ -47,7 +53,16 @@ def write(store: Store, before: Revision | None, text: str, file: str) -> Revisi
         mod_revision = store.compare_and_put(CONFIG, new.document(), before.mod_revision if before else 0)
     except CompareFailed:
         raise stale(store, before) from None
+    _await_status(store, new.number)
     return Revision(new.number, text, new.by, new.at, file, mod_revision)
+
+
+def _await_status(store: Store, number: int) -> None:
+    """Give the leader time to publish a status with this revision: the next command may look up names in it."""
+    deadline = time.monotonic() + _STATUS_WAIT_S
+    with suppress(StoreError):  # the file is applied in any case
+        while time.monotonic() < deadline and store.get("leader") and last_status(store).revision < number:
+            time.sleep(_POLL_S)
 
 
 def stale(store: Store, before: Revision | None) -> CommandError:

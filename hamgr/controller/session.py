@@ -159,7 +159,15 @@ class LeaderSession:
         handlers = RequestHandlers(
             parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags, self._checkup.diagnose
         )
-        self._requests = RequestAnswers(RequestQueue(store, leadership), handlers, submit, self._record)
+        self._requests = RequestAnswers(
+            RequestQueue(store, leadership),
+            handlers,
+            submit,
+            self._record,
+            self._refresh_configuration,
+            self._reporter.expedite,
+        )
+        self._config_revision = 0  # etcd's, of the cluster file that was read last
         self._watches: list[Watch] = []
         self._namespaces: frozenset[str] = frozenset()  # of resources and their monitors, for other threads
         self._has_decided = False  # in this round, after it had to wait for the scheduler
@@ -306,6 +314,7 @@ class LeaderSession:
             self._checkup.advance,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=news),
+            self._requests.send_held_answers,
         )
         try:
             for courtesy in courtesies:
@@ -388,14 +397,22 @@ class LeaderSession:
                 value = None if change.entry is None else change.entry.value
                 self._disk_care.note_template_history(change.key.removeprefix(TEMPLATES), value)
         if any(change.key == CONFIG for change in changes):
-            self._configure(self._deps.store.read(CONFIG))
-            self._parts.transitions.reschedule(CONFIGURED)
-            self._disk_care.note_configuration()
+            self._refresh_configuration()
         if any(change.key.startswith(REQUESTS) and change.entry is not None for change in changes):
             self._requests.note()
 
+    def _refresh_configuration(self) -> None:
+        """Read the cluster file from etcd, and apply it if it has changed. Raises StoreError."""
+        snapshot = self._deps.store.read(CONFIG)
+        if (entry := snapshot.entries.get(CONFIG)) is not None and entry.mod_revision != self._config_revision:
+            self._configure(snapshot)
+            self._parts.transitions.reschedule(CONFIGURED)
+            self._disk_care.note_configuration()
+            self._reporter.expedite()
+
     def _configure(self, snapshot: Snapshot) -> None:
         """Take over the applied cluster file; one that this version cannot read leaves the last one in force."""
+        self._config_revision = entry.mod_revision if (entry := snapshot.entries.get(CONFIG)) else 0
         applied = snapshot.value(CONFIG)
         if not isinstance(applied, Mapping):
             if CONFIG in snapshot.entries:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any
 
 import structlog
 
+from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.controller.requests.handlers import FOLLOWED, Following, Inquiry, RequestHandlers, exit_code_of
 from hamgr.controller.requests.refusal import Refusal
@@ -20,6 +22,9 @@ from hamgr.store.values import Snapshot
 
 _MOST_FOLLOWERS = 8
 _SLICE_S = 0.2  # of a round, and one more request
+_STATUS_WAIT_S = 2.0
+# Their commands follow the outcome themselves, and a fence or a drill may end this leader at any moment.
+_ANSWERED_AT_ONCE = (api.Confirm, api.Drill, api.Fence, api.Switchover)
 
 log = structlog.get_logger(__name__)
 
@@ -28,14 +33,33 @@ class NobodyListens(Exception):
     """Who has asked is gone: there is nothing more to find out."""
 
 
+@dataclass(frozen=True, slots=True)
+class _HeldAnswer:
+    """Waits until the status shows its request, because a script's next command may read the status."""
+
+    request_id: str
+    body: dict[str, Any]
+    is_published: Callable[[], bool]
+    deadline: float
+
+
 class RequestAnswers:
     """Answers everything that is asked of the leader. Used by the control thread alone."""
 
     def __init__(
-        self, queue: RequestQueue, handlers: RequestHandlers, submit: Callable[..., Any], record: Callable[[], bool]
+        self,
+        queue: RequestQueue,
+        handlers: RequestHandlers,
+        submit: Callable[..., Any],
+        record: Callable[[], bool],
+        refresh_configuration: Callable[[], None] = lambda: None,
+        expedite_status: Callable[[], Callable[[], bool]] | None = None,
     ) -> None:
         """submit: has a function called beside the control loop. record: as `ClusterState.flush`."""
         self._record = record
+        self._refresh_configuration = refresh_configuration
+        self._expedite_status = expedite_status
+        self._held: list[_HeldAnswer] = []
         self._waiting: Iterator[Request] | None = None
         self._checking: list[Request] = []  # taken from the queue, and waiting for `check-start`
         self._queue = queue
@@ -46,7 +70,7 @@ class RequestAnswers:
     @property
     def idle(self) -> bool:
         """Whether no request is known to wait."""
-        return self._waiting is None and not self._checking
+        return self._waiting is None and not self._checking and not self._held
 
     def note(self, snapshot: Snapshot | None = None) -> None:
         """There are requests, for `advance` to answer. snapshot: as in `RequestQueue.take`."""
@@ -58,13 +82,21 @@ class RequestAnswers:
         Each may cost a question to the scheduler, and the lease and lost nodes have to be seen to in between.
         """
         began, again, self._checking = time.monotonic(), self._checking, []
+        self.send_held_answers()
         for earlier in again:
             self._carry_out(earlier)
         while self._waiting is not None and time.monotonic() - began < _SLICE_S:
             if (request := next(self._waiting, None)) is None:
                 self._waiting = None
             else:
+                self._refresh_configuration()  # the watch on the cluster file may lag behind the watch on requests
                 self._carry_out(request)
+
+    def send_held_answers(self) -> None:
+        """Raises StoreError."""
+        while self._held and (self._held[0].is_published() or time.monotonic() >= self._held[0].deadline):
+            held = self._held.pop(0)
+            self._queue.answer(held.request_id, held.body)
 
     def _carry_out(self, request: Request) -> None:
         self._handlers.prepare(request)
@@ -89,6 +121,12 @@ class RequestAnswers:
             raise StoreUnavailable(f"the changes of {request.kind} could not be stored in etcd")
         elif isinstance(answer, Inquiry):
             self._submit(_inquire, self._queue, request, answer)
+        elif (
+            self._expedite_status and not (kind := api.KINDS[request.kind]).only_asks and kind not in _ANSWERED_AT_ONCE
+        ):
+            self._held.append(
+                _HeldAnswer(request.id, answer, self._expedite_status(), time.monotonic() + _STATUS_WAIT_S)
+            )
         else:
             self._queue.answer(request.id, answer)
 

@@ -122,6 +122,7 @@ class Reporter:
         self._at = self._published_at = float("-inf")
         self._costs_s: list[float] = []  # of CPU, for each step of the last document
         self._news = True
+        self._begun = self._ended = self._expedited = 0  # serial numbers of documents
         self._told: object = None  # the last situation of which all was published
         self._applied: Mapping[str, Any] = {}
         self.trouble = ""
@@ -141,8 +142,14 @@ class Reporter:
         self._news = self._news or news or (self._making is None and self._outlook.is_complete and self.lags())
         if self._making is None and self._is_due():
             self._at, self._news, self._costs_s = self._clock(), False, []
+            self._begun += 1
             self._making = self._timed(self._begin)
             self._write_when_made()
+
+    def expedite(self) -> Callable[[], bool]:
+        """Have the next document made without a pause. Return a test for whether it has been published."""
+        self._expedited = number = self._begun + 1
+        return lambda: self._ended >= number
 
     def lags(self) -> bool:
         """Whether what is published does not yet tell all of the last change, such as what could not fail over now."""
@@ -151,7 +158,7 @@ class Reporter:
     def _write_when_made(self) -> None:
         making = self._making
         if making is not None and making.filled_in.done():
-            self._making = None
+            self._making, self._ended = None, self._begun
             self._told = making.situation  # also if it fails: that is tried again with the next news
             self._timed(lambda: self._write(self._finish(making)))
             if not self._outlook.is_explained:
@@ -166,6 +173,8 @@ class Reporter:
             self._costs_s.append(time.thread_time() - began)
 
     def _is_due(self) -> bool:
+        if self._expedited > self._begun:
+            return True
         since, took_s = self._clock() - self._at, sum(self._costs_s)
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
         if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share):

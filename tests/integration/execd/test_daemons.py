@@ -7,11 +7,13 @@ from contextlib import closing
 
 import pytest
 import yaml
+from fixtures import daemon_without_config_watch
 from fixtures.scripted_ocf import AGENT, install_agent
 from fixtures.waiting import wait_until
 from fixtures.watchdog_device import stand_in
 from hamgr_sandbox.processes import ProcessId, descendants
 
+from hamgr.cli.last_status import last_status
 from hamgr.cli.main import main
 from hamgr.store import Store, StoreConfig
 
@@ -28,9 +30,16 @@ class Pair:
             settings |= {"kubernetes": {"enabled": False}, "heartbeats": {"enabled": False}}
             (home / f"{node}.yaml").write_text(yaml.safe_dump(settings | {"executor": {"agents": [AGENT], **places}}))
 
-    def start(self, program, node):
-        command = [sys.executable, "-m", f"hamgr.{program}.main", "--config", str(self.home / f"{node}.yaml")]
+    def start(self, program, node, script=None):
+        entry = ["-P", script] if script else ["-m", f"hamgr.{program}.main"]
+        command = [sys.executable, *entry, "--config", str(self.home / f"{node}.yaml")]
         self.processes[program, node] = subprocess.Popen(command, start_new_session=True)
+
+    def stop(self, node, programs=("daemon", "execd")):
+        for program in programs:
+            self.processes[program, node].terminate()
+        for program in programs:
+            assert self.processes[program, node].wait(60) == 0
 
     def kill(self, program, node):
         process = self.processes.pop((program, node))
@@ -67,7 +76,8 @@ def pair(etcd_server, tmp_path_factory):
             wait_until(
                 lambda: all(len(store.read(each).entries) == 2 for each in ("members/", "executors/present/")), 60
             )
-        yield made
+            made.store = store
+            yield made
     finally:
         for each in list(made.processes):
             made.kill(*each)
@@ -197,3 +207,22 @@ def test_a_resource_keeps_running_while_its_node_would_refuse_the_new_parameters
     assert pair.list_changes() == ["start n1"]
     pair.apply(pair.define("r", params={"dir": str(pair.home), "port": "80"}))
     wait_until(lambda: pair.list_changes() == ["start n1", "stop n1", "start n1"], 60, pair.list_changes)
+
+
+def test_each_command_sees_the_changes_of_the_previous_one(pair):
+    wait_until(lambda: last_status(pair.store).leader, 60)
+    pair.apply(pair.define("r"))
+    assert "r" in [each.id for each in last_status(pair.store).resources]
+    for verb in ("standby", "unstandby") * 2:
+        assert pair.hamgr(verb, "n2") == 0
+        assert last_status(pair.store).nodes[1].standby == (verb == "standby")
+
+
+def test_a_request_does_not_overtake_the_cluster_file(pair):
+    pair.stop("n2", ["daemon"])
+    pair.stop("n1", ["daemon"])
+    token = last_status(pair.store).token
+    pair.start("daemon", "n1", daemon_without_config_watch.__file__)
+    wait_until(lambda: last_status(pair.store).token > token, 60)
+    pair.apply(pair.define("r"))
+    assert pair.hamgr("disable", "r") == 0
