@@ -300,9 +300,10 @@ class Leader:
                 self._transitions.reschedule("a scheduled recheck is due")
             effects += self._go_on(self._transitions.run)
         self._expire_overrides()  # right after it: who asks between two rounds must not hear that all is done
+        for left in self._transitions.left:
+            effects += self._notify_late(left)
         for ended in self._transitions.take_ended():
             self._awaited.leave_off(ended.keys, _LEFT)
-            effects += self._notify_late(ended)
         if self._transitions.run is None and self._scheduling.is_due() and (run := self._schedule()) is not None:
             effects += self._go_on(run)
         return Ready(self._cluster_state.unwritten, tuple(effects))
@@ -328,11 +329,10 @@ class Leader:
 
     def _postpone(self, effects: Iterable[Effect]) -> None:
         """etcd has not taken the records: what has not begun is decided anew; what was ended has still to be ended."""
-        run = self._transitions.run
         for effect in effects:
             if isinstance(effect, CancelMonitor):
                 self._postponed.append(effect)
-            elif run is not None and effect.key in run.keys:
+            elif (run := self._transitions.run_with(effect.key)) is not None:
                 run.graph.unfire(run.keys[effect.key])
 
     def _publish_peers(self) -> None:
@@ -436,12 +436,15 @@ class Leader:
                 if action.task == "stonith":
                     self._fence_progress.join(action.node)
         if run.ended:
+            effects += self._notify_late(run)
             self._end(run)
-            effects += [] if run.operations else self._notify_late(run)
         return effects
 
     def _notify_late(self, run: TransitionRun) -> list[Effect]:
-        owed = find_owed_notifications(run, self._cluster_state) if run.has_notifications else ()
+        """Begin the post-notifications of an aborted transition. The clone's next actions wait for them."""
+        owed = list(find_owed_notifications(run, self._cluster_state))
+        for action in owed:
+            run.begin(action)
         return [RunOperation(self._actions.operation(run, action)) for action in owed]
 
     def _is_held(self, action: GraphAction) -> bool:

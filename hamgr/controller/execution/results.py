@@ -11,6 +11,7 @@ from hamgr.api.requests import Restart
 from hamgr.cib import history, scores
 from hamgr.cib.history import Result
 from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.local_agents import is_local
 from hamgr.cib.model import Started
 from hamgr.cluster.footprint import find_other_holder, holds_disk
 from hamgr.cluster.membership import MembershipState
@@ -193,7 +194,7 @@ class OperationResults:
             if result.op.meta.get("on-fail") not in _WITHOUT_RESTART:
                 self._standby_preference.note_failure(result.op.name, result.op.node, not_its_own=result.not_its_own)
             self._evicted |= {(executed.resource, node) for node in self._cordoned() if node == result.op.node}
-        if not failed and result.op.task == "stop":
+        if not failed and result.op.task == "stop" and not is_local(executed.agent):  # OCF agents delete their own
             self._cluster_state.update(result.op.node, lambda state: without_attributes(state, result.op.name))
         if result.op.task == "start" and run is not None:
             failure = f"the start of {result.op.name} on {result.op.node} has failed: {result.reason}"

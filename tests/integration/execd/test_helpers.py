@@ -60,6 +60,9 @@ class Cluster(ClusterAccess):
     def membership(self, node):
         return MembershipState.MEMBER if node in self.states else None
 
+    def state(self, node):
+        return self.states.get(node, NodeState(node))
+
     def set_overrides(self, overrides):
         self.overrides = overrides
 
@@ -120,7 +123,7 @@ def test_scores_attributes_and_properties(cluster, command, update, query, place
 def test_attrd_updater(cluster, update, query, delete, is_public):
     assert cluster.call(f"attrd_updater {update} 'normal (master)'") == ""
     assert cluster.call(f"attrd_updater {query}") == 'name="a" host="n1" value="normal (master)"'
-    assert ("status/n1/a" in cluster.list_values()) == cluster.transitions.ask_again.called == is_public
+    assert ("status/n1/a" in cluster.list_values()) == cluster.transitions.reschedule.called == is_public
     assert cluster.call("attrd_updater -p -n a -Q -N n2") == 78
     assert cluster.call(f"attrd_updater {delete}") == ""
     assert cluster.call(f"attrd_updater {query}") == 78

@@ -14,6 +14,8 @@ from hamgr.scheduler.transition import GraphAction
 
 def find_owed_notifications(run: TransitionRun, state: ClusterState) -> Iterator[GraphAction]:
     """Yield those for live instances of local agents whose subject has succeeded everywhere."""
+    if not run.has_notifications or run.graph.abort_reason is None:
+        return
     unfinished = run.graph.waiting | run.graph.in_flight | run.graph.failed
     open_tasks = {(base_of(run.actions[i].resource), run.actions[i].task) for i in unfinished}
     for action in (run.actions[i] for i in sorted(run.graph.waiting)):

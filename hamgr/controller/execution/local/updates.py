@@ -15,14 +15,15 @@ def record_update(parts: Parts, update: Update) -> None:
     state = parts.cluster_state
     if state.membership(update.sender) not in UP or update.boot_id != parts.executors.get_boot_id(update.sender):
         return
+    before = (state.overrides.entries(), state.state(update.owner).attributes)
     if update.kind != protocol.TRANSIENT:
         signature = Signature(f"an agent on {update.sender}", parts.now())
         state.set_overrides(_override(state.overrides, update).signed(state.overrides, signature))
     elif state.membership(update.owner) in UP:
         state.update(update.owner, lambda node: history.set_attributes(node, {update.name: update.value}))
-    if not update.name.startswith(protocol.PRIVATE_PREFIX):
-        # Aborting the transition would drop the notifications that follow the agent's action.
-        parts.transitions.ask_again(f"an agent on {update.sender} has set {update.name}")
+    has_changed = before != (state.overrides.entries(), state.state(update.owner).attributes)
+    if has_changed and not update.name.startswith(protocol.PRIVATE_PREFIX):
+        parts.transitions.reschedule(f"an agent on {update.sender} has set {update.name}")
 
 
 def _override(overrides: Overrides, update: Update) -> Overrides:
