@@ -8,6 +8,10 @@ A subject that is gone, or whose name another object has taken, is no error: the
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from hamgr.kube.errors import KubeError
+from hamgr.kube.fence_taint import set_fence_taint
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, TypeAlias
@@ -22,7 +26,26 @@ from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, POD, name_of
 
+_REFUSALS = (400, 403, 422, 500)  # a webhook that has died with the node gives 500
 _ANNOTATION_PATH = f"/metadata/annotations/{OWNER_ANNOTATION.replace('/', '~1')}"
+
+
+class WorkloadRefused(KubeError):
+    """RBAC or an admission webhook has refused a request that only these protected workloads need."""
+
+    def __init__(self, workloads: Sequence[str], error: KubeError) -> None:
+        super().__init__(error.code, error.reason, error.message)
+        self.workloads = tuple(workloads)
+
+
+@contextmanager
+def _refusal_skips(workloads: Sequence[str]) -> Iterator[None]:
+    try:
+        yield
+    except KubeError as error:
+        if workloads and error.code in _REFUSALS:
+            raise WorkloadRefused(workloads, error) from error
+        raise
 
 
 def carry_out(kube: Kube, record: FenceRecord, act: Act, seen: Seen) -> None:
@@ -32,6 +55,9 @@ def carry_out(kube: Kube, record: FenceRecord, act: Act, seen: Seen) -> None:
     if act.effect in _NODE_PATCHES:
         with suppress(NotFound, Conflict, Invalid):
             kube.patch_json(*_NODE_PATCHES[act.effect](kube, record, act, seen.node))
+    elif act.effect is Effect.KEEP_OFF:
+        with _refusal_skips([each.name for each in record.protected]), suppress(NotFound, Conflict):
+            set_fence_taint(kube, kube.get(NODE.path(record.target.node)), present=True)
     else:
         _EFFECTS[act.effect](kube, act, seen)
 
@@ -79,7 +105,7 @@ def _delete_pods(kube: Kube, act: Act, seen: Seen) -> None:
 
 def _delete_pod(kube: Kube, pod: PodRef, seen: Seen, grace_s: int) -> None:
     path = POD.path(pod.name, pod.namespace)
-    with suppress(NotFound, Conflict):
+    with _refusal_skips([pod.workload] if pod.workload else []), suppress(NotFound, Conflict):
         kube.delete(path, uid=pod.uid, resource_version=seen.pods[pod.uid].revision, grace=grace_s)
 
 

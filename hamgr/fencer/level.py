@@ -90,6 +90,11 @@ class LevelSpec:
         return self.isolation is not None
 
     @property
+    def ends_all_pods(self) -> bool:
+        """Whether its proof covers pods that hamgr does not run. A node that fences itself may spare those."""
+        return self.proves_node_off and not self.needs_promise
+
+    @property
     def proves_each_disk(self) -> bool:
         """Whether the detach of a disk is a proof of its own, by which what was on it may start elsewhere."""
         return Phase.DETACH in self.phases and not self.proves_node_off

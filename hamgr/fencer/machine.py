@@ -22,6 +22,7 @@ from hamgr.fencer.records import STEPPED_OVER, FenceRecord, Outcome, Phase, PodR
 from hamgr.fencer.seen import AttachmentSeen, PodSeen, Seen
 from hamgr.kube.parked import PATIENCE_S
 
+MOST_ARRIVALS = 5  # replacements of one protected workload that land on the fenced node despite its taint
 RELEASE_PATIENCE_S = 30.0
 UNPARK_PATIENCE_S = PATIENCE_S
 UNMOUNT_PATIENCE_S = 12.0
@@ -42,6 +43,7 @@ class Effect(StrEnum):
     POWER_ON = "power-on"
     TAINT = "taint"
     UNTAINT = "untaint"
+    KEEP_OFF = "keep-off"  # the taint that sends the replacements of protected pods elsewhere
     REMOVE_IN_USE = "remove-in-use"
     MARK_IN_USE = "mark-in-use"  # remove, with a mark until the kubelet has reported anew
 
@@ -61,6 +63,14 @@ class Adopt:
 
     pods: tuple[PodRef, ...] = ()
     volumes: tuple[VolumeRef, ...] = ()  # with their new attachment
+
+
+@dataclass(frozen=True, slots=True)
+class Skip:
+    """Go on without these protected workloads."""
+
+    workloads: tuple[str, ...]
+    why: Reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +103,7 @@ class Fail:
     why: Reason
 
 
-Step: TypeAlias = Act | Adopt | Prove | Advance | Wait | Fail
+Step: TypeAlias = Act | Adopt | Skip | Prove | Advance | Wait | Fail
 Rule: TypeAlias = Callable[[FenceRecord, Seen], Step]
 
 
@@ -199,7 +209,7 @@ def _stop(record: FenceRecord, seen: Seen) -> Step:
     present = tuple(pod for pod in record.pods if _pod(seen, pod).present)
     to_stop = tuple(pod for pod in present if not _pod(seen, pod).terminating)
     if to_stop:
-        return Act(Effect.STOP_POD, pods=to_stop)
+        return _keep_off(record, seen) or Act(Effect.STOP_POD, pods=to_stop)
     if running := [pod for pod in present if not _pod(seen, pod).ended]:
         return Wait(reason("waiting-pod-gone", pod=str(running[0]), why=""))
     for pod in record.pods:
@@ -232,7 +242,31 @@ def in_another_boot(record: FenceRecord, seen: Seen) -> bool:
     return bool(record.boot_id and seen.node.boot_id) and not record.covers_boot(seen.node.boot_id)
 
 
+def _keep_off(record: FenceRecord, seen: Seen) -> Step | None:
+    is_needed = seen.node.exists and not seen.node.has_fence_taint and record.protected
+    return Act(Effect.KEEP_OFF) if is_needed else None
+
+
+def _prepare_protected(record: FenceRecord, seen: Seen) -> Step | None:
+    """Return what must happen before protected pods are deleted by force. Nothing here waits."""
+    is_back = seen.kubelet_lives and not (record.target.ordered or spec_of(record).ends_all_pods)
+    for pod in (pod for pod in record.pods if pod.workload and _pod(seen, pod).present):
+        if (finalizers := _pod(seen, pod).finalizers) and not _pod(seen, pod).inert:
+            return Skip((pod.workload,), reason("pod-finalizer", pod=pod.name, finalizer=finalizers[0]))
+        if is_back and all(_pod(seen, each).present for each in record.pods if each.workload == pod.workload):
+            return Skip((pod.workload,), reason("node-returned", node=record.target.node))
+    for arrival in seen.arrivals:
+        workload = arrival.pod.workload
+        if arrival.foreign:
+            return Skip((workload,), reason("shared-claim", pod=arrival.pod.name))
+        if sum(step.data.get("workload") == workload for step in record.steps) >= MOST_ARRIVALS:
+            return Skip((workload,), reason("comes-back", node=record.target.node))
+    return Adopt(pods=tuple(each.pod for each in seen.arrivals)) if seen.arrivals else _keep_off(record, seen)
+
+
 def _delete(record: FenceRecord, seen: Seen) -> Step:
+    if step := _prepare_protected(record, seen):
+        return step
     found = tuple(_pod(seen, pod) for pod in record.pods)
     for pod in found:
         if pod.foreign and not record.proofs:

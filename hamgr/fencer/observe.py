@@ -5,6 +5,7 @@ Nothing here comes from a cache: what is read may become a proof.
 
 from __future__ import annotations
 
+from hamgr.kube.fence_taint import FENCED
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -61,6 +62,7 @@ class Discovery:
     volumes: tuple[VolumeRef, ...] = ()
     obstacles: tuple[Reason, ...] = ()
     passive_drivers: frozenset[str] = field(default_factory=frozenset)
+    skipped: tuple[tuple[str, Reason], ...] = ()  # protected workloads
 
 
 def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
@@ -68,6 +70,8 @@ def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
     node = see_node(kube, target.node)
     if is_absent(kube) and not (target.claims or target.patterns or target.pods):
         return Discovery(node)
+    if target.protected and target.pods is not None:
+        return Discovery(node)  # `hamgr.fencer.protected` finds these pods
     on_node = pods.on_node(kube, target.node)
     chosen = [pod for pod in on_node if _is_target(pod, target, cluster)]
     finder = _VolumeFinder(kube, target)
@@ -93,6 +97,14 @@ def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
     found = finder.with_attachments()
     passive = frozenset(driver for driver in {v.driver for v in found} if not volumes.attach_required(kube, driver))
     return Discovery(node, tuple(pod_ref(pod) for pod in chosen), found, tuple(finder.obstacles), passive)
+
+
+def find_volumes(kube: Kube, node: str, claims: Sequence[tuple[str, str]]) -> tuple[VolumeRef, ...]:
+    """Return the disks of these claims, with their attachments to the node. Raises KubeError."""
+    finder = _VolumeFinder(kube, Target(node, claims=tuple(claims)))
+    for namespace, claim in claims:
+        finder.add_claim(namespace, claim, "", planned=True)
+    return finder.with_attachments()
 
 
 def merged(record: FenceRecord, found: Discovery) -> FenceRecord:
@@ -136,6 +148,7 @@ def node_seen(node: Mapping[str, Any]) -> NodeSeen:
         in_use=volumes.in_use(node),
         out_of_service=nodes.has_taint(node, nodes.OUT_OF_SERVICE),
         ours=OWN_TAINT in [{key: t.get(key, "") for key in OWN_TAINT} for t in nodes.taints(node)],
+        has_fence_taint=nodes.has_taint(node, FENCED),
     )
 
 
@@ -153,7 +166,7 @@ def see_pods(kube: Kube, record: FenceRecord, cluster: str) -> tuple[dict[str, P
             seen[pod.uid] = _pod_seen(found)
             if pods.has_ended(found):
                 raw[pod.uid] = found
-        elif pods.node_of(found) == record.target.node:
+        elif pods.node_of(found) == record.target.node and not pod.workload:
             foreign = not _is_ours(found, record.target, cluster)
             seen[pod.uid] = PodSeen(replaced_by=pod_ref(found), foreign=foreign)
         else:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from hamgr.fencer.protected import add_protected
+from hamgr.kube.fence_taint import FENCED
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -35,7 +37,8 @@ class Plan:
 def plan(kube: Kube, config: FencingConfig, cluster: str, target: Target, levels: Sequence[LevelConfig]) -> Plan:
     """Discover the target and lay out the levels. Raises KubeError; changes nothing."""
     found = observe.discover(kube, target, cluster)
-    return Plan(target.node, tuple(level_plan(PlannedFence(level, target, found, config)) for level in levels))
+    planned = (PlannedFence(each, target, add_protected(kube, target, LEVELS[each.level], found), config) for each in levels)
+    return Plan(target.node, tuple(map(level_plan, planned)))
 
 
 def level_plan(planned: PlannedFence) -> LevelPlan:
@@ -54,17 +57,21 @@ def _steps(phase: Phase, spec: LevelSpec, planned: PlannedFence) -> list[str]:
         for volume in found.volumes
         if volume.attachment_uid
     ]
+    taint = [f"taint node {node} {FENCED}:NoSchedule"] if any(pod.workload for pod in found.pods) else []
     match phase:
+        case Phase.INTENT:
+            return [f"skip {workload}: {why}" for workload, why in found.skipped]
         case Phase.CUT:
-            return [f"cut clients off: remove label hamgr.io/role from {pod}" for pod in pods]
+            own = (text for text, pod in zip(pods, found.pods, strict=True) if not pod.workload)
+            return [f"cut clients off: remove label hamgr.io/role from {pod}" for pod in own]
         case Phase.STOP:
-            return [f"delete {pod} gracefully and wait for its kubelet" for pod in pods]
+            return taint + [f"delete {pod} gracefully and wait for its kubelet" for pod in pods]
         case Phase.ISOLATE if spec.isolation is not None:
             return [spec.isolation.planned(planned)]
         case Phase.TAINT:
             return [f"taint node {node} out-of-service:NoSchedule, unless it counts as Ready"]
         case Phase.DELETE:
-            return [f"delete {pod} by force" for pod in pods]
+            return taint + [f"delete {pod} by force" for pod in pods]
         case Phase.DETACH:
             return [f"delete {name} and wait until it is gone" for name in attached]
         case Phase.RELEASE:

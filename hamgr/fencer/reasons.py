@@ -17,6 +17,13 @@ _TEXTS = {
     "operator-anyway": "asked for by {user}, who was warned that {doubt}",
     "late-pod": "pod {pod} has appeared on node {node} after the node was fenced",
     "scheduler": "the scheduler requested it: {why}",
+    "stranded": "{workloads} cannot start elsewhere while node {node} holds the disks",
+    # why a protected workload is skipped
+    "detach-no-proof": "a detach would prove nothing: {why}",
+    "no-room": "no other node seems to fit ({why}), so it is fenced only when {node} is NotReady",
+    "node-returned": "the kubelet of {node} works, so the pod can stay",
+    "pod-finalizer": "pod {pod} has the finalizer {finalizer}, which would keep its disk on the dead node",
+    "shared-claim": "pod {pod} uses the same claim and is not protected. Stop that pod, or protect the claim",
     # why a level cannot prove anything here; each level has some of its own
     "volume-unprovable": (
         "volume {volume} of pod {pod} is not a CSI volume ({kind}), and hamgr cannot tell when a node can no longer "
@@ -48,6 +55,7 @@ _TEXTS = {
     "waiting-delay": "fencing delay of {seconds:g} s",
     # what was noticed on the way
     "pod-came-back": "a new pod {pod} (UID {uid}) had taken the name; it is fenced as well",
+    "replacement-came-back": "pod {pod} of {workload} was placed on the same node; it is fenced as well",
     "attachment-came-back": "a new VolumeAttachment of {pv} (UID {uid}) had appeared; it is deleted as well",
     "taint-not-needed": (
         "node {node} still counts as Ready, so it cannot be tainted out-of-service: its volumes are detached one by one"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hamgr.api.wire import from_value
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from typing import Any, TypeVar
@@ -18,6 +19,7 @@ from hamgr.fencer.records import (
     Phase,
     PodRef,
     Proof,
+    Protected,
     StepTime,
     Target,
     Tried,
@@ -87,6 +89,7 @@ def _target(value: Mapping[str, Any]) -> Target:
     plain["together"] = tuple(tuple(map(str, each)) for each in plain.get("together") or ())
     plain["local"] = tuple(plain.get("local") or ())
     plain["patterns"] = _many(Pattern, plain.get("patterns"))
+    plain["protected"] = tuple(from_value(Protected, each, strict=False) for each in plain.get("protected") or ())
     stay = plain.get("parked_may_stay")
     plain["parked_may_stay"] = None if stay is None else tuple(str(name) for name in stay)
     return Target(**plain)

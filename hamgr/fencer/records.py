@@ -53,6 +53,7 @@ class PodRef:
     name: str
     uid: str
     resource: str = ""
+    workload: str = ""  # the protected workload that it belongs to
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"
@@ -98,6 +99,29 @@ class Pattern:
 
 
 @dataclass(frozen=True, slots=True)
+class Protected:
+    """A protected workload's claims on the node.
+
+    owners: UIDs of the controllers whose pods may be deleted. candidates: the nodes that match its pod and disks.
+    unprovable: why a detach would not prove that it has stopped writing; empty if it would.
+    """
+
+    name: str
+    namespace: str
+    claims: tuple[str, ...]
+    owners: tuple[str, ...]
+    candidates: tuple[str, ...] = ()
+    unprovable: str = ""
+
+    @property
+    def disks(self) -> list[tuple[str, str]]:
+        return [(self.namespace, claim) for claim in self.claims]
+
+    def holds(self, volume: VolumeRef) -> bool:
+        return volume.namespace == self.namespace and volume.claim in self.claims
+
+
+@dataclass(frozen=True, slots=True)
 class Target:
     """What is to be fenced.
 
@@ -132,6 +156,8 @@ class Target:
     together: tuple[tuple[str, ...], ...] = ()
     local: tuple[str, ...] = ()  # resources with an address or processes, for which the node must be proved off
     only_kills: bool = False  # the node's self-fencing kills pods, and does not reset it
+    protected: tuple[Protected, ...] = ()
+    ordered: bool = False  # an operator wants it, so protected workloads leave even a node that works
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +250,26 @@ class FenceRecord:
         """The resources whose failure got a live node fenced; empty for a lost node or an operator's request."""
         return tuple(str(self.reason.data.get("failed", "")).split())
 
+    @property
+    def protected(self) -> list[Protected]:
+        """The protected workloads that this fence takes from the node."""
+        names, disks = {pod.workload for pod in self.pods}, {(each.namespace, each.claim) for each in self.volumes}
+        return [each for each in self.target.protected if each.name in names or not disks.isdisjoint(each.disks)]
+
+    @property
+    def skipped(self) -> dict[str, Reason]:
+        """The protected workloads that it leaves on the node, with the reasons."""
+        taken = {each.name for each in self.protected}
+        noted = {str(step.data.get("skipped")): Reason(step.code, step.data) for step in self.steps}
+        return {each.name: noted[each.name] for each in self.target.protected if each.name in noted.keys() - taken}
+
+    def skip(self, workload: str, why: Reason, at: float) -> FenceRecord:
+        """Return the record without a protected workload's pods and volumes."""
+        skipped = next(each for each in self.target.protected if each.name == workload)
+        pods = tuple(pod for pod in self.pods if pod.workload != workload)
+        volumes = tuple(volume for volume in self.volumes if not skipped.holds(volume))
+        return replace(self, pods=pods, volumes=volumes).noted(why.code, at, skipped=workload, **why.data)
+
     def covers_boot(self, boot_id: str) -> bool:
         """Whether this boot is over because of the fence: it is the fenced one, or an earlier one. Boot ids never come
         again.
@@ -238,7 +284,9 @@ class FenceRecord:
         """
         pods = {pod.uid: pod for record in (*earlier, self) for pod in record.pods}
         volumes = {volume.pv: volume for record in (*earlier, self) for volume in record.volumes}
-        return replace(self, pods=tuple(pods.values()), volumes=tuple(volumes.values()))
+        protected = {each.name: each for record in (self, *earlier) for each in record.target.protected}
+        target = replace(self.target, protected=tuple(protected.values()))
+        return replace(self, target=target, pods=tuple(pods.values()), volumes=tuple(volumes.values()))
 
     def attached_again(self, pvs: Collection[str]) -> FenceRecord:
         """Without the proofs of single volumes that were found attached to the node once more."""

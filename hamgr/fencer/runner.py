@@ -13,12 +13,12 @@ from dataclasses import replace
 
 import structlog
 
-from hamgr.fencer import effects, machine, observe
+from hamgr.fencer import effects, machine, observe, protected
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.devices.device import DeviceError
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import spec_of
-from hamgr.fencer.machine import Act, Adopt, Advance, Effect, Fail, Prove, Step, Wait
+from hamgr.fencer.machine import Act, Adopt, Advance, Effect, Fail, Prove, Skip, Step, Wait
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord, NotOurs, Outcome, Phase, Proof, StepTime
 from hamgr.fencer.seen import PodSeen, Seen
@@ -32,6 +32,7 @@ LONGEST_PAUSE_S = 0.5
 DETACH_PAUSE_S = 0.25  # a watch ends it; each look is three lists, for which the attacher's requests wait
 SAVE_RETRY_S = 0.2
 LONG_WAIT_S = 2.0
+TAINT_SEEN_S = 0.1  # kube-scheduler watches nodes and pods separately
 
 log = structlog.get_logger(__name__)
 
@@ -99,6 +100,8 @@ class Run:
             self._take(machine.next_step(self.record, seen), seen)
         except (NotOurs, Stopped, Superseded):
             raise
+        except effects.WorkloadRefused as error:
+            self._take(Skip(error.workloads, reason("kube-refused", error=error.message)))
         except Unavailable as error:
             self._take_trouble(reason("kube-unavailable", error=error.message))
         except KubeError as error:
@@ -137,13 +140,15 @@ class Run:
         )
         if record.phase in _LOOKS_AT_PODS:
             seen = replace(seen, pods=self._look_at_pods(record))
+        if record.phase in (Phase.DELETE, Phase.DETACH):
+            seen = replace(seen, arrivals=protected.see_arrivals(kube, record))
         if record.phase is Phase.CUT:
             seen = replace(seen, rivals=observe.see_rivals(kube, record, self._around.cluster))
         if record.phase is Phase.DETACH:
             seen = replace(seen, attachments=observe.see_attachments(kube, record))
-        off = record.phase in _LOOKS_AT_PODS and spec_of(record).proves_node_off
+        before_deletion = record.phase in _LOOKS_AT_PODS and (spec_of(record).proves_node_off or record.protected)
         one_by_one = record.phase is Phase.DETACH and len(record.volumes) > 1
-        if record.phase in _LOOKS_AT_NODE or off or one_by_one:
+        if record.phase in _LOOKS_AT_NODE or before_deletion or one_by_one:
             seen = replace(seen, node=observe.see_node(kube, record.target.node))
         if record.phase is Phase.RELEASE:
             seen = replace(seen, unmounted=self._let_go(record, seen.node.in_use))
@@ -163,7 +168,12 @@ class Run:
         else:
             known = self._isolation.look(self.record)
             self._unfit = known.failure if known else None
+        found = protected.add_protected(self._around.kube, self.record.target, spec_of(self.record), found)
         self.record = observe.merged(self.record, found)
+        for workload, why in found.skipped:
+            self.record = self.record.skip(workload, why, time.time())
+            if self.record.target.pods is not None:
+                self._unfit = why
 
     def _look_at_pods(self, record: FenceRecord) -> dict[str, PodSeen]:
         seen, raw = observe.see_pods(self._around.kube, record, self._around.cluster)
@@ -184,6 +194,8 @@ class Run:
                 self._act(step, seen)
             case Adopt():
                 self._adopt(step)
+            case Skip():
+                self._skip(step)
             case Prove():
                 proofs = tuple(self._signed(proof) for proof in step.proofs)
                 self.record = replace(self.record, released=(*self.record.released, *proofs))
@@ -218,6 +230,8 @@ class Run:
             self._power_on()
         else:
             effects.carry_out(self._around.kube, self.record, act, seen)
+        if act.effect is Effect.KEEP_OFF:
+            self._rest(TAINT_SEEN_S)
         if act.effect in (Effect.REMOVE_IN_USE, Effect.MARK_IN_USE, Effect.RETRY_DETACH):
             self._rest(self._pause_s)  # a living kubelet may put it back, or a webhook refuse it: no tight loop then
             self._pause_s = min(self._pause_s * 1.4, LONGEST_PAUSE_S)
@@ -231,9 +245,20 @@ class Run:
             devices = ", ".join(self.record.level.devices)
             self._note("device-failed", device=devices, node=self.record.target.node, error=str(error))
 
+    def _skip(self, step: Skip) -> None:
+        if self.record.target.pods is not None:  # the workload is all that this fence is for
+            self._fail(step.why)
+            return
+        for workload in step.workloads:
+            self.record = self.record.skip(workload, step.why, time.time())
+        self._save()
+
     def _adopt(self, step: Adopt) -> None:
         for pod in step.pods:
-            self._note("pod-came-back", pod=str(pod), uid=pod.uid)
+            if pod.workload:
+                self._note("replacement-came-back", pod=str(pod), workload=pod.workload)
+            else:
+                self._note("pod-came-back", pod=str(pod), uid=pod.uid)
         for volume in step.volumes:
             self._note("attachment-came-back", pv=volume.pv, uid=volume.attachment_uid)
         changed = {volume.pv: volume for volume in step.volumes}

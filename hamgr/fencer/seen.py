@@ -33,6 +33,14 @@ class PodSeen:
 
 
 @dataclass(frozen=True, slots=True)
+class ArrivalSeen:
+    """A new pod on the node that uses a protected workload's claim. foreign: it is not of that workload."""
+
+    pod: PodRef
+    foreign: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class RivalSeen:
     """A parked pod elsewhere that would take what the fence releases, and is not to. attached: a disk of it is
     attached to its node already."""
@@ -68,6 +76,7 @@ class NodeSeen:
     in_use: tuple[str, ...] = ()
     out_of_service: bool = False
     ours: bool = False  # that taint is hamgr's
+    has_fence_taint: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,3 +109,4 @@ class Seen:
     rivals: tuple[RivalSeen, ...] = ()
     level_s: float = 0.0
     phase_s: float = 0.0
+    arrivals: tuple[ArrivalSeen, ...] = ()

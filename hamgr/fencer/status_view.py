@@ -52,11 +52,16 @@ def as_status(record: FenceRecord, *, all_proofs: bool = False) -> FenceStatus:
             FenceStep(
                 step=f"{step.level}: {step.phase}",
                 at_s=round(step.at - record.started_at, 3),
-                detail=render(step.code, step.data) if step.code else _entered(step),
+                detail=_describe_note(step) if step.code else _entered(step),
             )
             for step in record.steps
         ),
     )
+
+
+def _describe_note(step: StepTime) -> str:
+    text = render(step.code, step.data)
+    return f"{step.data['skipped']} is skipped: {text}" if "skipped" in step.data else text
 
 
 def _entered(step: StepTime) -> str:

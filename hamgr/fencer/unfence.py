@@ -7,6 +7,8 @@ either case none of the fenced pods may be left.
 
 from __future__ import annotations
 
+from hamgr.kube.fence_taint import FENCED, set_fence_taint
+from hamgr.kube.nodes import has_taint
 from collections.abc import Collection
 
 from hamgr.fencer import effects, observe
@@ -57,9 +59,11 @@ def unfence(kube: Kube, record: FenceRecord) -> Reason | None:
 
 
 def unfence_by_order(kube: Kube, node: str) -> bool:
-    """Remove our out-of-service taint because an operator says so; False: there was none. Raises KubeError."""
+    """Remove our taints because an operator says so. Return whether out-of-service was one. Raises KubeError."""
     for _ in range(_ATTEMPTS):
         try:
+            if has_taint(found := kube.get(NODE.path(node)), FENCED):
+                set_fence_taint(kube, found, present=False)
             return effects.remove_own_taint(kube, kube.get(NODE.path(node)))
         except NotFound:
             return False

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from hamgr.kube.objects import Obj, labels_of, name_of
+from hamgr.kube.objects import Obj, labels_of, name_of, namespace_of
 
 
 def why_not_for_pod(spec: Mapping[str, Any], node: Obj) -> str:
@@ -31,6 +31,18 @@ def why_not_for_volume(pv: Mapping[str, Any], node: Obj) -> str:
     if not required or _any_term(required, node):
         return ""
     return f"PersistentVolume {name_of(pv)} is for nodes with {_told(required)}"
+
+
+def repels(pod: Obj, other: Obj) -> bool:
+    """Return whether the pod's required anti-affinity selects the other pod. Any namespaceSelector counts as a match."""
+    affinity = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
+    for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
+        in_scope = "namespaceSelector" in term or namespace_of(other) in (term.get("namespaces") or [namespace_of(pod)])
+        if in_scope and (selector := term.get("labelSelector")) is not None:
+            has_labels = (selector.get("matchLabels") or {}).items() <= labels_of(other).items()
+            if has_labels and all(_holds(each, labels_of(other)) for each in selector.get("matchExpressions") or ()):
+                return True
+    return False
 
 
 def _told(selector: Mapping[str, Any]) -> str:

@@ -100,7 +100,9 @@ class Cache:
         probe_s: float = _PROBE_S,
         window_s: int = _WINDOW_S,
         relist_s: float = _RELIST_S,
+        label_selector: str = "",
     ) -> None:
+        self.label_selector = label_selector
         self._kube = kube
         self._clock = clock
         self._probe_s = probe_s
@@ -434,7 +436,7 @@ class _Reflector:
     def _list(self) -> None:
         asked_at = self._clock()
         listed: list[Obj] = []
-        for page in self._kube.pages(self._path):
+        for page in self._kube.pages(self._path, label_selector=self._cache.label_selector):
             listed += map(_trimmed, filter(self._keeps, page.items))
         present = {(namespace_of(obj), name_of(obj)) for obj in listed}
         vanished = [obj for key, obj in list(self.objects.items()) if key not in present]
@@ -450,7 +452,7 @@ class _Reflector:
     def _watch(self) -> None:
         """One window of the watch. A server that says nothing past its end is taken for hung."""
         with self._kube.watch(
-            self._path, self._revision, window_s=self._window_s, silence_s=self._window_s + 5.0
+            self._path, self._revision, window_s=self._window_s, silence_s=self._window_s + 5.0, label_selector=self._cache.label_selector
         ) as stream:
             self._stream, self.trouble = stream, None
             self.streaming = not self._cache.stopping.is_set()

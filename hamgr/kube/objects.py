@@ -159,3 +159,8 @@ def listed_in(spec: Mapping[str, Any], field: str) -> list[dict[str, Any]]:
     """The mappings in a list of a pod spec, whatever else somebody has written there."""
     listed = spec.get(field)
     return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []
+
+
+def controller_of(obj: Mapping[str, Any]) -> Obj:
+    """Return the owner reference of the object's controller; empty if it has none."""
+    return next((owner for owner in listed_in(obj["metadata"], "ownerReferences") if owner.get("controller")), {})

@@ -66,7 +66,7 @@ class DemoCluster:
         """One fence whose processes die at these points in turn; the last one lives. Returns the points it passed."""
         world = self.world
         wipe(world)
-        furnish_richly(world)
+        furnish_richly(world, protected=scenario.protected)
         world.attacher.detached.clear()
         saved: dict[str, FenceRecord] = {}
         record = scenario.begin()
@@ -95,7 +95,7 @@ def stage(world: World, kubelet: Kubelet, tmp_path: Path) -> DemoCluster:
     return DemoCluster(world, kubelet, tmp_path / "switch")
 
 
-@pytest.mark.parametrize("name", long_but(SCENARIOS, "volume", "node"))
+@pytest.mark.parametrize("name", long_but(SCENARIOS, "volume", "node", "volume, protected"))
 def test_death_at_every_point_of_a_level(stage: DemoCluster, name: str, record_property: Any) -> None:
     _, points = stage.life(SCENARIOS[name], [])
     for at in range(1, points + 1):

@@ -60,7 +60,7 @@ class Leaders:
     def life(self, scenario: str, at: int | None) -> int:
         """A fence whose first leader dies at this point, ended by a second and audited; the points of the last one."""
         wipe(self._world)
-        furnish_richly(self._world)
+        furnish_richly(self._world, protected=SCENARIOS[scenario].protected)
         self._world.attacher.detached.clear()
         self._switch.unlink(missing_ok=True)
         self.store.transact(deletes=list(self.store.read("fences/").entries))

@@ -1,0 +1,77 @@
+"""Reads what a fence must know about protected workloads, whose pods Kubernetes creates.
+
+Their pods are found by node and claim, because a replacement has another name. A workload that cannot be fenced is
+skipped, so that it does not delay the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from hamgr.fencer.level import LevelSpec
+from hamgr.fencer.observe import Discovery, find_volumes
+from hamgr.fencer.reasons import Reason, reason
+from hamgr.fencer.records import FenceRecord, PodRef, Protected, Target
+from hamgr.fencer.seen import ArrivalSeen
+from hamgr.kube import pods, volumes
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import Obj, controller_of, name_of, namespace_of, uid_of
+from hamgr.kube.room import Room
+
+
+def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery) -> Discovery:
+    """Add the workloads that this level can fence, and the reasons for skipping the others. Raises KubeError."""
+    if not target.protected:
+        return found
+    on_node, room = pods.on_node(kube, target.node), Room(kube)
+    disks = find_volumes(kube, target.node, [claim for each in target.protected for claim in each.disks])
+    passive = {driver for driver in {disk.driver for disk in disks} if not volumes.attach_required(kube, driver)}
+
+    def find_obstacle(workload: Protected, users: list[Obj]) -> Reason | None:
+        if foreign := next((pod for pod in users if _is_foreign(pod, workload)), None):
+            return reason("shared-claim", pod=name_of(foreign))
+        if level.ends_all_pods:
+            return None
+        if workload.unprovable:
+            return reason("detach-no-proof", why=workload.unprovable)
+        if disk := next((each for each in disks if workload.holds(each) and each.driver in passive), None):
+            return reason("driver-does-not-attach", driver=disk.driver, pv=disk.pv)
+        if target.ordered or not found.node.ready or not users:
+            return None
+        why = room.reserve(users[0], workload.candidates)
+        return reason("no-room", why=why, node=target.node) if why else None
+
+    for workload in target.protected:
+        users = _select_users(on_node, workload)
+        if obstacle := find_obstacle(workload, users):
+            found = replace(found, skipped=(*found.skipped, (workload.name, obstacle)))
+        else:
+            refs = (_make_ref(pod, workload) for pod in users)
+            found = replace(found, pods=(*found.pods, *refs), volumes=(*found.volumes, *filter(workload.holds, disks)))
+    return found
+
+
+def see_arrivals(kube: Kube, record: FenceRecord) -> tuple[ArrivalSeen, ...]:
+    """Return the pods on the node that use a fenced workload's claims and are not in the record yet."""
+    on_node = pods.on_node(kube, record.target.node) if record.protected else []
+    known = {pod.uid for pod in record.pods}
+    return tuple(
+        ArrivalSeen(_make_ref(pod, workload), _is_foreign(pod, workload))
+        for workload in record.protected
+        for pod in _select_users(on_node, workload)
+        if uid_of(pod) not in known
+    )
+
+
+def _select_users(on_node: Iterable[Obj], workload: Protected) -> list[Obj]:
+    running = (pod for pod in on_node if namespace_of(pod) == workload.namespace and not pods.has_ended(pod))
+    return [pod for pod in running if not set(workload.claims).isdisjoint(volumes.claims_of(pod))]
+
+
+def _is_foreign(pod: Obj, workload: Protected) -> bool:
+    return controller_of(pod).get("uid") not in workload.owners
+
+
+def _make_ref(pod: Obj, workload: Protected) -> PodRef:
+    return PodRef(namespace_of(pod), name_of(pod), uid_of(pod), workload=workload.name)

@@ -1,0 +1,144 @@
+"""The fence of a node with two protected workloads: whatever hinders `data`, `logs` is freed."""
+
+from dataclasses import replace
+
+import pytest
+from fixtures.fence_world import FIRST_DISK, PLAIN_POD, SECOND_DISK, MemoryRecords, wipe
+
+from hamgr.fencer.deps import FencerDeps
+from hamgr.fencer.reasons import reason
+from hamgr.fencer.records import Confirmation, Outcome, Protected, Target, new_record
+from hamgr.fencer.runner import Run
+from hamgr.fencer.topology import FencingConfig, LevelConfig
+from hamgr.kube.errors import Forbidden, Unavailable
+from hamgr.kube.fence_taint import FENCED
+from hamgr.kube.nodes import has_taint
+from hamgr.kube.objects import NODE, POD
+
+DATA, LOGS = (Protected(claim, "default", (claim,), ("owner",), ("n2",)) for claim in ("data", "logs"))
+
+
+def add_pod(world, name, claim, **fields):
+    world.pod(name, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": claim}}], **(PLAIN_POD | fields))
+
+
+def limit_pods(world, count):
+    world.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"allocatable": {"pods": str(count)}}})
+
+
+@pytest.fixture(autouse=True)
+def workloads(world):
+    wipe(world)
+    world.node("n1", in_use=(FIRST_DISK.unique_name, SECOND_DISK.unique_name))
+    world.node("n2")
+    limit_pods(world, 110)
+    world.driver()
+    for disk, claim in ((FIRST_DISK, "data"), (SECOND_DISK, "logs")):
+        world.disk(disk, claim)
+        world.attach(volume=disk)
+        add_pod(world, claim, claim)
+
+
+def fence(world, data=DATA, level="volume", *, lives=False, **fields):
+    target = replace(Target("n1", protected=(LOGS, data), self_fence_s=1.0), **fields)
+    record = new_record(
+        target, reason("node-lost", node="n1"), "n2", (LevelConfig(level),), confirmation=Confirmation("root", "")
+    )
+    records = MemoryRecords()
+    deps = FencerDeps(world.kube, records, FencingConfig(), "t", "n2", {}, kubelet_lives=lambda *_: lives)
+    Run(replace(deps, lost_for_s=lambda _: 99.0, unmounted=lambda *_: lives), record).to_the_end()
+    return records.saved[record.id]
+
+
+def before_deleting_data(world, monkeypatch, action):
+    delete = world.kube.delete
+
+    def intercept(path, **options):
+        if "/pods/data" in path:
+            action(path.rpartition("/")[2])
+        return delete(path, **options)
+
+    monkeypatch.setattr(world.kube, "delete", intercept)
+
+
+def assert_all_freed(world, record):
+    assert (record.outcome, record.skipped, world.pods(), world.attachments()) == (Outcome.SUCCEEDED, {}, [], [])
+
+
+def assert_data_skipped(world, record, code):
+    assert record.outcome is Outcome.SUCCEEDED
+    assert {name: why.code for name, why in record.skipped.items()} == {"data": code}
+    assert world.attachments() == [FIRST_DISK.attachment_name("n1")]
+    assert FIRST_DISK.unique_name in world.in_use()
+    assert SECOND_DISK.unique_name not in world.in_use()
+
+
+def test_the_taint_precedes_the_deletion_and_bystanders_stay(world, monkeypatch):
+    tainted = []
+    add_pod(world, "bystander", "other")
+    before_deleting_data(world, monkeypatch, lambda _: tainted.append(has_taint(world.get_node("n1"), FENCED)))
+    assert [proof.kind for proof in fence(world).proofs] == ["detached", "detached"]
+    assert (tainted, world.pods()) == ([True], ["bystander"])
+
+
+def test_a_replacement_on_the_same_node_is_fenced_too(world, monkeypatch):
+    before_deleting_data(world, monkeypatch, lambda name: name == "data" and add_pod(world, "data-next", "data"))
+    assert_all_freed(world, fence(world))
+
+
+def test_endless_replacements_are_given_up(world, monkeypatch):
+    before_deleting_data(world, monkeypatch, lambda name: add_pod(world, f"{name}x", "data"))
+    assert_data_skipped(world, fence(world), "comes-back")
+
+
+def test_a_disk_without_a_pod_is_detached(world):
+    path = POD.path("data", "default")
+    world.kube.delete(path, uid=world.kube.get(path)["metadata"]["uid"], grace=0)
+    assert_all_freed(world, fence(world))
+
+
+@pytest.mark.parametrize("error", [Forbidden(403, "Forbidden", "no right"), Unavailable(500, "", "webhook is down")])
+def test_a_refused_deletion_skips_one_workload(world, monkeypatch, error):
+    def refuse(_name):
+        raise error
+
+    before_deleting_data(world, monkeypatch, refuse)
+    assert_data_skipped(world, fence(world), "kube-refused")
+
+
+def test_a_foreign_user_of_the_claim_is_not_deleted(world):
+    add_pod(world, "backup", "data", metadata={})
+    assert_data_skipped(world, fence(world), "shared-claim")
+    assert world.pods() == ["backup", "data"]
+
+
+def test_a_finalizer_is_not_waited_for(world):
+    world.kube.patch_merge(POD.path("data", "default"), {"metadata": {"finalizers": ["example.com/keep"]}})
+    assert_data_skipped(world, fence(world), "pod-finalizer")
+
+
+@pytest.mark.parametrize("level", ["volume", "watchdog"])
+def test_an_unprovable_disk_needs_a_node_that_is_off(world, level):
+    shared = replace(DATA, unprovable="NFS")
+    assert_data_skipped(world, fence(world, shared, level), "detach-no-proof")
+    assert_all_freed(world, fence(world, shared, "manual"))
+
+
+def test_without_room_the_fence_waits_for_not_ready(world):
+    limit_pods(world, 1)
+    assert_data_skipped(world, fence(world), "no-room")
+    world.set_node("n1", ready="Unknown")
+    limit_pods(world, 0)
+    assert_all_freed(world, fence(world))
+
+
+def test_a_node_that_is_back_keeps_its_pods_unless_an_operator_insists(world):
+    assert fence(world, lives=True).skipped.keys() == {"data", "logs"}
+    assert world.pods() == ["data", "logs"]
+    assert not has_taint(world.get_node("n1"), FENCED)
+    assert_all_freed(world, fence(world, lives=True, ordered=True))
+
+
+def test_the_fence_of_one_pod_fails_if_that_pod_is_skipped(world):
+    record = fence(world, pods=(("default", "data"),), protected=(replace(DATA, unprovable="NFS"),))
+    assert (record.outcome, world.pods()) == (Outcome.FAILED, ["data", "logs"])
