@@ -20,6 +20,10 @@ rules:
   - apiGroups: [""]
     resources: [pods, nodes, services, persistentvolumes, persistentvolumeclaims]
     verbs: [get, list, watch]
+  # To find the workloads that have the label hamgr.io/protect.
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets]
+    verbs: [get, list, watch]
   # To check that etcd's records belong to this Kubernetes cluster.
   - apiGroups: [""]
     resources: [namespaces]
@@ -40,7 +44,7 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
     verbs: [get, list, watch, create, patch, delete]
-  # The out-of-service taint of the node levels; our own volumes in status.volumesInUse and status.volumesAttached.
+  # The taints of fenced nodes; our own volumes in status.volumesInUse and status.volumesAttached.
   - apiGroups: [""]
     resources: [nodes, nodes/status]
     verbs: [patch]

@@ -5,6 +5,8 @@ cluster: main
 
 # The namespaces with managed resources. hamgr gets access to pods, claims and Secrets only in these.
 namespaces: [default]
+# Lets `hamgr protect` work in every namespace. hamgrd may then delete and patch any pod.
+protectAllNamespaces: false
 
 image:
   # Build it with `make image` or the Containerfile, and push it to a registry that your nodes reach.

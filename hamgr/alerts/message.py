@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
 from hamgr import __version__
-from hamgr.api.events import Event
-from hamgr.executor.ocf import ExecStatus, rc_text, status_text
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
+from hamgr.executor.ocf import ExecStatus, Ocf, rc_text, status_text
 
 SCHEMA = 1
 """Of a webhook's body: rises when a key changes its meaning."""
@@ -38,6 +38,8 @@ class Message:
 
 def message_of(event: Event) -> Message | None:
     """What alerts tell of a recorded event; None: nobody is alerted of it."""
+    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP):
+        return _describe_workload(event)
     tell = {"node": _node, "fence": _fence, "operation": _operation, "attribute": _attribute}.get(event.code)
     return None if tell is None else tell(event)
 
@@ -79,6 +81,13 @@ def _operation(event: Event) -> Message:
         "desc": rc_text(rc) if status == ExecStatus.DONE else status_text(status),
     }
     return Message(event, "resource", facts)
+
+
+def _describe_workload(event: Event) -> Message:
+    """Alert agents know only operations: a lost pod is a failed monitor, and its replacement a start."""
+    ended = {"task": "start" if event.node else "stop"}
+    data = {"task": "monitor", "rc": int(Ocf.NOT_RUNNING)} if event.code == WORKLOAD_DOWN else ended
+    return replace(_operation(replace(event, data=data)), event=event)
 
 
 def _attribute(event: Event) -> Message:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 CONFIGURED = "the configuration has changed"  # why there is a transition
+WORKLOAD_DOWN, WORKLOAD_UP = "workload_down", "workload_up"  # codes that begin and end a protected workload's outage
 
 
 @dataclass(frozen=True, slots=True)

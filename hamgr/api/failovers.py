@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from hamgr.api.events import Event
+from hamgr.api.events import WORKLOAD_UP, Event
 from hamgr.api.incidents import ends_promoted, interrupts
 
 
@@ -34,6 +34,8 @@ class Failovers:
 
     def take(self, event: Event) -> Failover | None:
         """The failover that this event ends; None: it ends none."""
+        if event.code == WORKLOAD_UP and event.node not in ("", event.data.get("source")):
+            return Failover(event.resource, source=str(event.data.get("source")))
         match event.code:
             case "node":
                 (self._lost.add if event.level == "warning" else self._lost.discard)(event.node)

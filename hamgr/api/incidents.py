@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from hamgr.api.events import CONFIGURED, Event
+from hamgr.api.events import CONFIGURED, WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import CLIENTS, DISK, FenceStatus
 
@@ -17,6 +17,7 @@ _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning 
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
 _TOLD |= {"node_awaited", "isolated", "not_isolated"}
+_TOLD |= {WORKLOAD_DOWN, WORKLOAD_UP}
 _INTERRUPTS = ("stop", "move", "recover", "restart", "migrate", "demote", "re-promote")
 _PURPOSES_IN_OLD_EVENTS = {"volume": DISK, "service": CLIENTS}  # hamgr 0.1.0 stored only the agent
 _STOPS = ("stop", "demote")
@@ -304,6 +305,21 @@ def _outages(story: _Story) -> Iterator[Outage]:
             wholes.setdefault(decision["whole"], []).append(decision)
     for whole, decisions in wholes.items():
         yield from _outages_of(story, whole, decisions)
+    yield from _list_workload_outages(story)
+
+
+def _list_workload_outages(story: _Story) -> Iterator[Outage]:
+    """A protected workload is down until Kubernetes calls its next pod ready."""
+    for down in story.of(WORKLOAD_DOWN):
+        name, node = down.event.resource, down.event.node
+        heard = story.lost[node].event.data.get("heard_at") if node in story.lost else None
+        since, by = (heard, f"{node} last responded") if heard else (down.at, f"it was found down on {node}")
+        later = (each for each in story.of(WORKLOAD_UP) if each.number > down.number and each.event.resource == name)
+        up = next((each for each in later if each.event.data.get("source") == node), None)
+        if up is None or not up.event.node:
+            yield Outage(name, text_of(since), by, meant=up is not None)
+        else:
+            yield Outage(name, text_of(since), by, text_of(up.at), round(up.at - since, 3), served=bool(heard))
 
 
 def _outages_of(story: _Story, whole: str, decisions: list[Decision]) -> Iterator[Outage]:
@@ -462,7 +478,7 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, _kind_of(noted), event.text)
             case "ailing":
                 yield _Happened(at, "noticed", event.text)
-            case "recovered":
+            case "recovered" | "workload_up":
                 yield _Happened(at, "application", event.text)
             case "refused" | "waiting":
                 yield _Happened(at, event.code, event.text)

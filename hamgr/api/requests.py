@@ -354,6 +354,17 @@ class Diagnose(Request[Diagnosis]):
 
 
 @dataclass(frozen=True, slots=True)
+class CheckProtection(Request[Diagnosis]):
+    """Checks whether a workload, as NAMESPACE/KIND/NAME, would fail over if it were protected."""
+
+    kind = "check-protection"
+    only_asks = True
+    answer = Diagnosis
+    workload: str
+    allow_replicas: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class ListDevices(Request[FenceDeviceList]):
     """Lists the fence devices."""
 

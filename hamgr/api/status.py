@@ -92,6 +92,22 @@ class ResourceStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class WorkloadStatus:
+    """A protected workload."""
+
+    id: str  # NAMESPACE/KIND/NAME
+    replicas: int = 0
+    ready: tuple[str, ...] = ()  # the pods that are ready on a live node
+    pods: Mapping[str, str] = field(default_factory=dict)  # each pod's node; empty: not scheduled
+    claims: tuple[str, ...] = ()
+    other_nodes: Mapping[str, str] = field(default_factory=dict)  # why a replacement cannot run there; empty: it can
+
+    @property
+    def nodes(self) -> list[str]:
+        return sorted(set(self.pods.values()) - {""})
+
+
+@dataclass(frozen=True, slots=True)
 class FailedAction:
     """A recorded operation that did not go as expected."""
 
@@ -274,6 +290,7 @@ class StatusDoc:
     findings: tuple[Finding, ...] = ()  # critical ones first
     notices: tuple[Finding, ...] = ()  # worth knowing, and no trouble: they change no verdict
     warnings: tuple[str, ...] = ()  # the findings' sentences, for readers who know no findings
+    protected: tuple[WorkloadStatus, ...] = ()
 
     @property
     def found(self) -> tuple[Finding, ...]:
@@ -379,6 +396,7 @@ _PARTS: Mapping[type, Mapping[str, type]] = {
         "transition": TransitionStatus,
         "findings": Finding,
         "notices": Finding,
+        "protected": WorkloadStatus,
     },
 }
 """The documents that a document has in it, by field."""

@@ -54,12 +54,13 @@ def doctor(ctx: click.Context, file: Path | None, output: str) -> int:
         diagnosis = ask_through(store, Diagnose(text), DIAGNOSIS_S)
         if not file:
             diagnosis = Diagnosis((*diagnosis.checks, _check_state(store, diagnosis)))
-        is_empty = not file and not any(leaf.id != "fencing" for leaf in published(store).leaves())
+        status = published(store)
+        is_empty = not (file or status.protected or any(leaf.id != "fencing" for leaf in status.leaves()))
     if output != TEXT:
         click.echo(as_document({"passed": diagnosis.passed, **to_value(diagnosis)}, output))
     else:
         click.echo(render_diagnosis(diagnosis))
         click.echo("\nNo check found an obstacle to a failover." if diagnosis.passed else f"\n{_FAILED}")
         if is_empty:
-            click.echo("No workload is protected yet. To check one: hamgr adopt deployment/NAME --dry-run")
+            click.echo("No workload is protected yet. To check one: hamgr protect deployment/NAME --dry-run")
     return Exit.OK if diagnosis.passed else Exit.ERROR

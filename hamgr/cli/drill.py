@@ -19,7 +19,7 @@ from hamgr.cli.completion import NODE_OR_RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask_through, confirm, follow
-from hamgr.cli.name_check import require_node, require_resource
+from hamgr.cli.name_check import find_workload, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Span
 from hamgr.cli.render.drill import Away, in_short, outages, render_drill
@@ -88,17 +88,21 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
 def drill(ctx: click.Context, fault: str, what: str, level: str, window: float, yes: bool, output: str) -> int:
     """Inject a fault, and measure the downtime of the applications.
 
-    Each application's agent checks it throughout; a database's agent writes a row. The drill is refused when `hamgr
-    status -s` is not OK, and outside the window. The result is recorded in `hamgr events`.
+    Each application's agent checks it throughout; a database's agent writes a row. A protected workload counts as
+    serving while its pods are ready. The drill is refused when `hamgr status -s` is not OK, and outside the window.
+    The result is recorded in `hamgr events`.
     """
     _check(ctx, fault, what, level, window)
     until = time.time() + window
     store = open_store(target(ctx))
     try:
         token = _require_whole(store)
-        if what:
+        deed = _DEEDS[fault]
+        if fault in ("pod", "container") and (workload := find_workload(store, what)):
+            what, deed = workload.id, "Fence the pod of {} and move its disks, as after a crash"
+        elif what:
             (require_node if fault == "node" else require_resource)(store, what)
-        confirm(f"{_DEEDS[fault].format(what)}? Clients will notice.", yes)
+        confirm(f"{deed.format(what)}? Clients will notice.", yes)
         client = _Client(store, until)
         client.wait_for_service()
         struck = ask_through(store, Drill(fault, what, level))

@@ -24,7 +24,7 @@ from hamgr.store.store import Store
 NAMESPACE = "hamgr-system"
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
 _OPTIONS |= {"--cluster": "cluster", "--hamgr-namespace": "namespace"}
-_ABOUT_WORKLOADS = ("adopt", "release")
+_ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release")
 _HELP = """\
 Options of the plugin, allowed anywhere: --context, --kubeconfig, --cluster (if there are several) and --hamgr-namespace
 (default: hamgr-system). -n/--namespace means the workload's namespace for adopt and release, and otherwise hamgr's.

@@ -19,6 +19,7 @@ from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cluster.bars import bar_id
+from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import STATE, ClusterState, recorded
@@ -124,6 +125,7 @@ class Live:
 
     def pods(self) -> Iterator[str]:
         """The names of the pods that instances run in."""
+        yield from (pod for workload in self.status.protected for pod in workload.pods)
         made = self._making_pods()
         for name, nodes in self.places().items():
             if base_of(name) in made:
@@ -156,11 +158,14 @@ class Live:
 def read_live(store: Store) -> Live:
     """Read the running cluster. Raises CommandError, StoreUnavailable."""
     applied, leader, snapshot = store.get(CONFIG), store.get("leader"), store.read(STATE)
-    if applied is None or not isinstance(applied.value, dict):
+    status, document = last_status(store), applied.value if applied else None
+    if applied is None and status.nodes:  # the leader protects workloads without a file
+        document = {"text": make_default_text(status.cluster)}
+    if not isinstance(document, dict):
         raise CommandError("no cluster file has been applied yet: hamgr apply -f FILE", Exit.CONFIG)
-    cluster_file = parse_cluster_file(str(applied.value.get("text", "")), "the applied cluster file")
+    cluster_file = parse_cluster_file(str(document.get("text", "")), "the applied cluster file")
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
     state = recorded(snapshot)
     activity = read_activity(store, state.records)
     cluster_file = select_nodes(cluster_file, state.records, activity.inventory)
-    return Live(applied.value, cluster_file, state, dc, int(time.time()), last_status(store), activity)
+    return Live(document, cluster_file, state, dc, int(time.time()), status, activity)

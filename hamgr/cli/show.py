@@ -75,6 +75,8 @@ def _resources(live: Live) -> Iterator[dict[str, Any]]:
         nodes = roles_of(places, live.parts(resource.id))
         return {"resource": resource.id, "agent": agent, "in": within, "nodes": sorted(nodes)}
 
+    for workload in live.status.protected:
+        yield {"resource": workload.id, "agent": "protected", "in": "", "nodes": workload.nodes}
     for top in live.cib().resources:
         yield row(top, "")
         inner = top.members if isinstance(top, Group) else filter(None, (getattr(top, "member", None),))
@@ -88,6 +90,7 @@ def _nodes(live: Live) -> Iterator[dict[str, Any]]:
     places = live.places()
     for node in live.cib().nodes:
         runs = sorted(name for name, where in places.items() if node.name in where)
+        runs += [each.id for each in live.status.protected if node.name in each.nodes]
         yield {"node": node.name, "standing": str(live.state.membership(node.name)), "runs": runs}
 
 

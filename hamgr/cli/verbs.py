@@ -8,7 +8,10 @@ from __future__ import annotations
 # verb: (module, attribute, one line for the list of commands)
 VERBS: dict[str, tuple[str, str, str]] = {
     "status": ("hamgr.cli.status", "status", "Show the cluster: nodes, resources, failures, fencing."),
-    "adopt": ("hamgr.cli.adopt", "adopt", "Protect a running Deployment or StatefulSet."),
+    "protect": ("hamgr.cli.protect", "protect", "Make a workload fail over when its node dies."),
+    "unprotect": ("hamgr.cli.protect", "unprotect", "End a workload's protection."),
+    "untaint": ("hamgr.cli.protect", "untaint", "Remove hamgr's taints from all nodes, after an uninstall."),
+    "adopt": ("hamgr.cli.adopt", "adopt", "Let hamgr run the pod of a Deployment or StatefulSet."),
     "release": ("hamgr.cli.release", "release", "Give a workload back to Kubernetes."),
     "doctor": ("hamgr.cli.doctor", "doctor", "Check whether a failover would work."),
     "setup": ("hamgr.cli.setup", "setup", "Write the settings and credentials of a systemd install."),
@@ -55,12 +58,12 @@ SANDBOX_SUMMARY = "Run an embedded cluster on this machine."
 SIMULATE_SUMMARY = "Show what the cluster would do, from a file or live."
 
 TASKS = {
-    "Get started": "doctor adopt release setup sandbox",
+    "Get started": "protect unprotect doctor adopt release setup sandbox",
     "Inspect": "status list locate show why events incident web wait version",
     "Configure": "apply verify config set constraints options agents attribute ticket import simulate",
     "Control resources": "move switchover restart enable disable ban clear manage unmanage overrides",
     "Maintain nodes": "advise drain standby unstandby maintenance",
-    "Recover": "cleanup refresh failcount reseed fence unfence",
+    "Recover": "cleanup refresh failcount reseed fence unfence untaint",
     "Test and debug": "drill trace debug report",
 }
 """The sections of `hamgr --help`. Verbs that are not named here come last."""

@@ -8,16 +8,19 @@ from dataclasses import asdict, replace
 import click
 
 from hamgr.api.exits import Exit
-from hamgr.api.status import Finding, StatusDoc
+from hamgr.api.status import Finding, StatusDoc, WorkloadStatus, complete
 from hamgr.cib.instances import base_of
 from hamgr.cib.roles import PROMOTED
 from hamgr.cib.scores import INFINITY
 from hamgr.cli.completion import NODE, RESOURCE
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.live import read_live
+from hamgr.cli.name_check import find_workload, require_node
 from hamgr.cli.output import TEXT, as_document, output_option
+from hamgr.cli.render import protected
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
+from hamgr.cli.status import fetch
 from hamgr.cluster.node_rules import NodeRule
 from hamgr.planner.fence_cost import describe_slow_storage
 from hamgr.planner.preview import roles_of
@@ -29,6 +32,7 @@ from hamgr.scheduler.output import sentences
 from hamgr.scheduler.output.explain import Account, Candidate, accounts
 from hamgr.scheduler.state.constants import Variant
 from hamgr.scheduler.state.working_set import WorkingSet
+from hamgr.store.store import Store
 
 # What can be done about a step that keeps a resource off a node; RESOURCE and NODE are filled in.
 _REMEDIES = {
@@ -63,6 +67,8 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     """Explain where a resource runs, why not elsewhere, and what would change that. With NODE, only for that node."""
     store = open_store(target(ctx))
     try:
+        if workload := find_workload(store, resource):
+            return _explain_workload(store, workload, node, output)
         live = read_live(store)
     finally:
         store.close()
@@ -90,6 +96,19 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     for title, lines in (("Waiting:", waits), ("Status reports:", [finding.text for finding in findings])):
         if lines:
             click.echo(fitted("\n".join(["", title, *(f"  * {line}" for line in lines)])))
+    return Exit.OK
+
+
+def _explain_workload(store: Store, workload: WorkloadStatus, node: str, output: str) -> int:
+    if node:
+        require_node(store, node)
+    status = fetch(store)[0]
+    if output == TEXT:
+        click.echo(fitted("\n".join(protected.explain(status, workload, node))))
+    else:
+        findings = list(map(asdict, protected.select_findings(status, workload)))
+        failover = protected.judge_failover(status, workload)
+        click.echo(as_document({"workload": complete(workload), "failover": failover, "findings": findings}, output))
     return Exit.OK
 
 
@@ -208,11 +227,14 @@ def locate(ctx: click.Context, resource: str, output: str) -> int:
     """Print the nodes on which a resource runs, one per line. Exits with 105 if there are none."""
     store = open_store(target(ctx))
     try:
-        live = read_live(store)
+        if workload := find_workload(store, resource):
+            there = dict.fromkeys(workload.nodes, "Started")
+        else:
+            live = read_live(store)
+            live.require_resource(resource, instances=True)
+            there = roles_of(live.places(), live.parts(resource) or [resource])
     finally:
         store.close()
-    live.require_resource(resource, instances=True)
-    there = roles_of(live.places(), live.parts(resource) or [resource])
     if output != TEXT:
         click.echo(as_document({"resource": resource, "nodes": there}, output))
     else:

@@ -15,6 +15,7 @@ from hamgr.cluster.node_rules import (
 )
 from hamgr.cluster.templates import spec_in
 from hamgr.cluster.tree import tree
+from hamgr.kube.fence_taint import FENCED
 from hamgr.kube.nodes import find_removal_taint
 from hamgr.kube.objects import listed_in
 
@@ -24,6 +25,7 @@ _NOT_ASKED = (
     _UNSCHEDULABLE,
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
+    FENCED,
 )  # those hamgr judges itself
 
 
@@ -68,6 +70,12 @@ def _written_tolerations(template: str) -> tuple[Any, ...]:
     return tuple(listed_in(spec_in(template), "tolerations"))
 
 
+def explain_taints(node: Mapping[str, Any], tolerations: Sequence[Any]) -> str:
+    """Return which cordon or taint keeps a pod with these tolerations off the node, or ""."""
+    found = _keeps_off(node["metadata"]["name"], node, tolerations)
+    return found[1] if found else ""
+
+
 def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[Any]) -> tuple[str, str] | None:
     """Why Kubernetes' scheduler would put no pod with these tolerations on a node: code and phrase; None: it would."""
     if node is None:
@@ -76,17 +84,17 @@ def _keeps_off(name: str, node: Mapping[str, Any] | None, tolerations: Sequence[
         return CORDONED, f"node {name} is about to be removed (taint {removal})"
     spec = node.get("spec") or {}
     unschedulable = {"key": _UNSCHEDULABLE, "effect": "NoSchedule"}
-    if spec.get("unschedulable") and not _tolerated(unschedulable, tolerations):
+    if spec.get("unschedulable") and not is_tolerated(unschedulable, tolerations):
         return CORDONED, f"node {name} is cordoned"
     for taint in spec.get("taints") or []:
         if taint.get("key") in _NOT_ASKED or taint.get("effect") not in _KEEPS_OFF:
             continue
-        if not _tolerated(taint, tolerations):
+        if not is_tolerated(taint, tolerations):
             return TAINTED, f"node {name} has the taint {taint.get('key')}:{taint['effect']}"
     return None
 
 
-def _tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
+def is_tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
     return any(isinstance(one, Mapping) and _tolerates(one, taint) for one in tolerations)
 
 

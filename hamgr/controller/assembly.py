@@ -109,6 +109,7 @@ def assemble(
         clock=deps.clock,
         now=deps.now,
         wake=wake,
+        catalog=deps.catalog,
     )
     link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
     background.closing.callback(link.close)

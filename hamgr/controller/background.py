@@ -63,12 +63,12 @@ class Background:
                 place, self.kube, deps.store, leadership, deps.registry.specs, events, on_source
             )
 
-    def begin(self, namespaces: Iterable[str], disks: Iterable[tuple[str, str]]) -> None:
+    def begin(self, namespaces: Iterable[str], disks: Iterable[tuple[str, str]], fenced: Iterable[str] = ()) -> None:
         """Make late requests of past leaders void, and tell Kubernetes from now on who leads and what happens.
 
-        namespaces, disks: as `Stamping.begin` takes them.
+        namespaces, disks, fenced: as `Stamping.begin` takes them.
         """
-        self.stamping.begin(namespaces, disks, self._token)
+        self.stamping.begin(namespaces, disks, self._token, fenced)
         self._lease.begin()
         self._status_map.begin()
         self.kube_events.begin()

@@ -21,6 +21,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.gate import Gate
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
+from hamgr.protection.catalog import Catalog
 from hamgr.store.leadership import Token
 from hamgr.store.store import Store
 
@@ -64,3 +65,4 @@ class ControllerDeps:
     on_round: Callable[[float], None] = lambda _took_s: None  # of the leader's, without the wait for events
     clock: Callable[[], float] = boottime
     now: Callable[[], float] = time.time
+    catalog: Catalog | None = None

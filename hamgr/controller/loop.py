@@ -281,7 +281,10 @@ class Controller:
             return False  # while the API server is away, another leader would know less than we do
         pods = self._deps.cache.list(POD, labels={LABEL_CLUSTER: self._deps.store.config.cluster})
         node = self._settings.node
-        return has_freer(node, others, pods) and has_freer(node, self._seeing(others, with_kubelet=True), pods)
+        busy = {each.node for each in self._deps.catalog.list_placements()} if self._deps.catalog else set()
+        return has_freer(node, others, pods, busy) and has_freer(
+            node, self._seeing(others, with_kubelet=True), pods, busy
+        )
 
     def _misses_one_of(self, others: set[str]) -> bool:
         """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""

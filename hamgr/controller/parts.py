@@ -16,6 +16,7 @@ from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.executor.registry import Registry
+from hamgr.protection.catalog import Catalog
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,3 +43,4 @@ class Parts:
     wake: Callable[[], None] = lambda: None  # has a round made; for any thread
     executors: Executors = field(default_factory=Executors)
     sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`
+    catalog: Catalog | None = None  # of protected workloads

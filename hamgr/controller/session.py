@@ -12,6 +12,7 @@ import structlog
 from hamgr.api.events import CONFIGURED
 from hamgr.api.status import Finding
 from hamgr.cib.model import Footprint
+from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.state import STATE, TEMPLATES
@@ -36,6 +37,7 @@ from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.leader import Leader
+from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.settings import ControllerSettings
@@ -146,6 +148,8 @@ class LeaderSession:
             standbys=self._parking,
             end_pod=self._background.endings.end,
         )
+        self._protection = Protection(parts, self._leader, deps.catalog, self._background) if deps.catalog else None
+        self._has_file = False  # whether etcd has had a cluster file, readable or not
         self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
         self._checkup = Checkup(parts, deps, workloads, submit)
         self._reporter = Reporter(
@@ -155,9 +159,18 @@ class LeaderSession:
             others=self._troubles_elsewhere,
             notices=lambda: (*self._checkup.notices, *disks.timing.list_notices()),
             not_parked=self._parking.refusals,
+            extend=self._protection.add_to if self._protection else None,
         )
         handlers = RequestHandlers(
-            parts, self._leader, kube, deps.cache, store, leadership, self._reporter.lags, self._checkup.diagnose
+            parts,
+            self._leader,
+            kube,
+            deps.cache,
+            store,
+            leadership,
+            self._reporter.lags,
+            self._checkup.diagnose,
+            self._checkup.diagnose_workload,
         )
         self._requests = RequestAnswers(
             RequestQueue(store, leadership),
@@ -185,9 +198,12 @@ class LeaderSession:
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)
         self._leadership.keep()
         self._configure(snapshots[CONFIG])
+        self._follow_protected()
         self._leadership.keep()
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
-        self._background.begin(self._parts.cluster.namespaces, disks)
+        fenced = [disk for record in self.fences_under_way for each in record.protected for disk in each.disks]
+        pods = [pod.uid for record in self.fences_under_way for pod in record.pods if pod.workload]
+        self._background.begin(self._parts.cluster.namespaces, (*disks, *fenced), pods)
         self._requests.note(snapshots[REQUESTS])
         for key, value in snapshots[TEMPLATES].values.items():
             self._disk_care.note_template_history(key.removeprefix(TEMPLATES), value)
@@ -280,6 +296,7 @@ class LeaderSession:
             self._leadership.keep()
             self._stirred = True
         self._stirred = self._stirred or not self.calm
+        self._follow_protected()
         self._requests.advance()
         self._leadership.keep()
         if self._background.stamping.done:
@@ -304,13 +321,17 @@ class LeaderSession:
         news: whether anything has happened in this round.
         """
         news = news or self._has_decided or bool(self._parts.transitions.all)
-        courtesies = (
+        for_resources = (
             self._parking.clear_the_way,
             self._parking.warm_up,
             self._parking.keep_together,
             self._parking.advance,
             self._pull_images,
             self._disk_care.advance,
+        )
+        courtesies = (
+            self._advance_protection,
+            *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._checkup.advance,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=news),
@@ -324,6 +345,22 @@ class LeaderSession:
             raise
         except Exception:
             log.exception("courtesy_failed")
+
+    def _follow_protected(self) -> None:
+        """Protected workloads need no cluster file: without one, the default file is in force."""
+        parts = self._parts
+        if self._protection is None or not self._protection.is_needed:
+            return
+        self._namespaces |= self._protection.namespaces
+        if parts.cluster.file is None and not self._has_file:
+            text, agents = make_default_text(parts.cluster_name), self._deps.registry.specs()
+            self._leader.configure(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
+            parts.transitions.reschedule("a workload is protected")
+
+    def _advance_protection(self) -> None:
+        if self._protection is not None and self._background.stamping.done and self._protection.advance():
+            self._reporter.expedite()
+            self._wake()  # the next round writes the events
 
     def _pull_images(self) -> None:
         """Not during a failover: a kubelet pulls one image at a time, as a rule."""
@@ -369,6 +406,8 @@ class LeaderSession:
                 self._parking.note_result(result)
                 self._leader.operation_ended(result)
             case FenceChanged(record):
+                if self._protection is not None:
+                    self._protection.outages.note_fence(record)
                 self._leader.fence_changed(record)
             case LateRequestsVoid(stamped):
                 self._took_over(stamped)
@@ -413,6 +452,7 @@ class LeaderSession:
     def _configure(self, snapshot: Snapshot) -> None:
         """Take over the applied cluster file; one that this version cannot read leaves the last one in force."""
         self._config_revision = entry.mod_revision if (entry := snapshot.entries.get(CONFIG)) else 0
+        self._has_file |= CONFIG in snapshot.entries
         applied = snapshot.value(CONFIG)
         if not isinstance(applied, Mapping):
             if CONFIG in snapshot.entries:

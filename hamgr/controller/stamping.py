@@ -83,12 +83,22 @@ class Stamping:
         """Why nothing may be changed yet; empty: it may."""
         return "" if self.done else "late API requests of past leaders must be blocked first"
 
-    def begin(self, namespaces: Iterable[str], claims: Iterable[tuple[str, str]], token: int) -> None:
+    def begin(
+        self, namespaces: Iterable[str], claims: Iterable[tuple[str, str]], token: int, fenced: Iterable[str] = ()
+    ) -> None:
         """namespaces: in which leaders make pods, or have made some. claims: (namespace, name) of those that the
-        cluster file names. token: of this leadership."""
+        cluster file names. token: of this leadership. fenced: UIDs of protected pods in pending fences."""
         if self._kube is None or self._cache is None or self.done:
             return
-        work = _Work(self._kube, self._cache, self._cluster, frozenset(namespaces), frozenset(claims), str(token))
+        work = _Work(
+            self._kube,
+            self._cache,
+            self._cluster,
+            frozenset(namespaces),
+            frozenset(claims),
+            str(token),
+            frozenset(fenced),
+        )
         threading.Thread(target=self._run, args=(work,), name="stamping", daemon=True).start()
 
     def close(self) -> None:
@@ -124,6 +134,7 @@ class _Work:
     namespaces: frozenset[str]
     claims: frozenset[tuple[str, str]]
     token: str
+    fenced: frozenset[str]
 
     def stamp(self, stopping: threading.Event) -> tuple[int, tuple[str, ...]]:
         """Once around: how many objects were stamped, and those which Kubernetes does not let us stamp.
@@ -132,6 +143,7 @@ class _Work:
         """
         labelled = self.kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={self.cluster}").items
         pods = [pod for pod in labelled if namespace_of(pod) in self.namespaces]
+        pods += [pod for pod in self.cache.list(POD) if uid_of(pod) in self.fenced]
         ours = [(POD, pod) for pod in pods]
         ours += [(VOLUME_ATTACHMENT, va) for va in self._attachments(pods)]
         with ThreadPoolExecutor(_WORKERS, thread_name_prefix="stamp") as pool:

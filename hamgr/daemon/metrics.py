@@ -84,6 +84,12 @@ def cluster_metrics(document: StatusDoc) -> Iterator[Metric]:
         failed.add_metric([resource.id], float(resource.failed or resource.blocked))
     yield running
     yield failed
+    wanted = GaugeMetricFamily("hamgr_protected_replicas", "Pods that a protected workload wants.", labels=["workload"])
+    ready = GaugeMetricFamily("hamgr_protected_ready", "Its pods that are ready on a live node.", labels=["workload"])
+    for workload in document.protected:
+        wanted.add_metric([workload.id], float(workload.replicas))
+        ready.add_metric([workload.id], float(len(workload.ready)))
+    yield from (wanted, ready)
     fences = GaugeMetricFamily("hamgr_fences", "Fences in the retained history.", labels=["outcome"])
     for outcome in ("succeeded", "failed", "pending", "superseded"):
         fences.add_metric([outcome], float(sum(fence.outcome == outcome for fence in document.fencing)))

@@ -61,6 +61,7 @@ from hamgr.kube.nodes import LeaseAges
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, LEASE, NODE, POD, PV, VOLUME_ATTACHMENT, Obj
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import volume_of
+from hamgr.protection.catalog import Catalog, make_label_cache
 from hamgr.store.drill import END_PROCESSES
 from hamgr.store.errors import StoreError
 from hamgr.store.format import stamp_format
@@ -228,6 +229,7 @@ class _Sight:
     cache: Cache
     leases: LeaseAges
     kubelets: Kubelets
+    catalog: Catalog
 
     def ask_kubelet(self, name: str) -> None:
         """Have a node's kubelet asked whether it lives."""
@@ -265,6 +267,9 @@ def _open_kubernetes(
     cache = Cache(kube, on_change=leases.observe)
     cache.start()
     undo.append(cache.stop)
+    labelled = make_label_cache(kube)
+    labelled.start()
+    undo.append(labelled.stop)
     if not cache.wait_synced(SYNC_TIMEOUT_S):
         for kind in (POD, PV):
             trouble = cache.trouble(kind)
@@ -273,7 +278,7 @@ def _open_kubernetes(
         log.warning("kubernetes_not_seen_completely_yet", waited_s=SYNC_TIMEOUT_S)
     kubelets = Kubelets()
     undo.append(kubelets.close)
-    return _Sight(kube, cache, leases, kubelets)
+    return _Sight(kube, cache, leases, kubelets, Catalog(cache, labelled))
 
 
 def _fence_ourselves(
@@ -345,6 +350,7 @@ def _controller(
         cache=sight.cache if sight else None,
         leases=sight.leases if sight else None,
         kubelets=sight.kubelets if sight else None,
+        catalog=sight.catalog if sight else None,
         notice=notice,
         alive=alive,
         on_leading=on_leading,

@@ -155,16 +155,20 @@ def check_selectors(facts: Facts) -> Iterator[Finding]:
 
 def check_load_balancers(facts: Facts) -> Iterator[Finding]:
     for primitive, service in _list_services(facts):
-        spec = service["spec"]
-        causes = [f"{key}: {value}" for key, value in sorted(annotations_of(service).items() & _POD_TARGETS.items())]
-        causes += ["externalTrafficPolicy: Local"] if spec.get("externalTrafficPolicy") == "Local" else []
-        causes += ["allocateLoadBalancerNodePorts: false"] if spec.get("allocateLoadBalancerNodePorts") is False else []
-        if spec.get("type") == "LoadBalancer" and causes:
-            text = (
-                f"Service {namespace_of(service)}/{name_of(service)} has {causes[0]}, so after a failover clients wait "
-                "for the load balancer, possibly for minutes. Use node targets with `externalTrafficPolicy: Cluster`"
-            )
-            yield Finding("load-balancer-mode", text, resource=primitive.id)
+        yield from check_load_balancer(service, primitive.id)
+
+
+def check_load_balancer(service: Obj, resource: str) -> Iterator[Finding]:
+    spec = service["spec"]
+    causes = [f"{key}: {value}" for key, value in sorted(annotations_of(service).items() & _POD_TARGETS.items())]
+    causes += ["externalTrafficPolicy: Local"] if spec.get("externalTrafficPolicy") == "Local" else []
+    causes += ["allocateLoadBalancerNodePorts: false"] if spec.get("allocateLoadBalancerNodePorts") is False else []
+    if spec.get("type") == "LoadBalancer" and causes:
+        text = (
+            f"Service {namespace_of(service)}/{name_of(service)} has {causes[0]}, so after a failover clients wait "
+            "for the load balancer, possibly for minutes. Use node targets with `externalTrafficPolicy: Cluster`"
+        )
+        yield Finding("load-balancer-mode", text, resource=resource)
 
 
 F_contra = TypeVar("F_contra", bound=DaemonFacts, contravariant=True)
@@ -193,3 +197,5 @@ CHECKS: tuple[Check[Facts], ...] = (
     Check("Service selectors", check_selectors),
     Check("load balancers", check_load_balancers),
 )
+CLUSTER_CHECKS = frozenset(("rights", "CSI attacher", *(check.name for check in DAEMON_CHECKS)))
+"""The names of the checks that concern protected workloads too."""

@@ -23,12 +23,15 @@ def compute_wait_s(fencing: Fencing, move_ms: int) -> float:
     return round(min(_FRACTION * move_ms / 1000, _LONGEST_S), 1) if move_ms >= _SLOW_MS else 0.0
 
 
-def choose_wait_s(fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes]) -> float:
+def choose_wait_s(
+    fencing: Fencing, state: NodeState, disks: Mapping[str, DiskTimes], protected: Collection[DiskTimes] = ()
+) -> float:
     """Return the wait for this node. A promotion never waits, and the resource that moves fastest sets the pace."""
     active = [entry for entry in state.resources if history.is_active(entry)]
     if any(role_of(entry) == PROMOTED for entry in active):
         return 0.0
-    return compute_wait_s(fencing, min((disks[entry.id].move_ms for entry in active if entry.id in disks), default=0))
+    moving = (*(disks[entry.id] for entry in active if entry.id in disks), *protected)
+    return compute_wait_s(fencing, min((each.move_ms for each in moving), default=0))
 
 
 def describe_slow_storage(fencing: Fencing, disks: Collection[DiskTimes]) -> Iterator[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc
+from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 
 NOTHING = ""
 
@@ -46,7 +46,16 @@ def columns(doc: StatusDoc) -> tuple[Column, ...]:
 def rows(doc: StatusDoc) -> tuple[Row, ...]:
     """All resources, collections before what is in them."""
     names = tuple(node.name for node in doc.nodes)
-    return tuple(row for resource in doc.resources for row in _rows(resource, names, 0))
+    protected = (
+        Row(each.id, "protected", 0, tuple(_make_pod_cell(each, node) for node in names)) for each in doc.protected
+    )
+    return (*protected, *(row for resource in doc.resources for row in _rows(resource, names, 0)))
+
+
+def _make_pod_cell(workload: WorkloadStatus, node: str) -> Cell:
+    if not (pods := {pod for pod, place in workload.pods.items() if place == node}):
+        return Cell()
+    return Cell("started", "ready") if pods.issubset(workload.ready) else Cell("busy", "not ready")
 
 
 def _state(node: NodeStatus) -> tuple[str, str]:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from hamgr.api.status import BLOCKS_FAILOVER, REPLICA, ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
+from hamgr.cli.render.protected import list_pod_rows
 from hamgr.cli.render.status import is_lost
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.tree import primitives, values_of
@@ -20,6 +21,7 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
     addresses = {leaf.id: leaf.address for leaf in status.leaves()}
     services = [(addresses[one.id], values_of(one)) for one in primitives(cib) if addresses.get(one.id)]
     attributes = {node.name: node.attributes for node in status.nodes}
+    yield from list_pod_rows(status)
     for top in status.resources:
         for leaf in (leaf for leaf in top.leaves() if base_of(leaf.id) in applications or leaf.purpose == REPLICA):
             is_replica = leaf.role == UNPROMOTED

@@ -19,6 +19,7 @@ from hamgr.api.status import (
     verdict,
 )
 from hamgr.cib.text import escape_controls
+from hamgr.cli.render.protected import summarize
 
 TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ def render_status(
         ("Failed Resource Actions:", (_failed_action(entry, zone) for entry in doc.failed)),
         ("Cluster Summary:", () if brief else _summary(doc, led, zone)),
         ("Node List:", _nodes(doc.nodes, zone)),
+        ("Protected Workloads:", map(summarize, doc.protected)),
         ("Full List of Resources:", _resources(doc)),
         ("Transition:", _transition(doc)),
         ("Node Attributes:", _attributes(doc.nodes) if full else ()),
@@ -103,7 +105,8 @@ def render_oneline(doc: StatusDoc) -> tuple[str, int]:
     bare = ", ".join(node.name for node in doc.nodes if not node.hamgrd)
     who = f"{online} node{_plural(online)} online" + (f" ({bare} without hamgrd)" if bare else "")
     warming = "".join(f"; {notice.text}" for notice in doc.notices if notice.code == STANDBY_WARMING)
-    return f"CLUSTER OK: {who}, {spare}{instances} configured{warming}", 0
+    protected = f"{len(doc.protected)} protected workload{_plural(len(doc.protected))}, " if doc.protected else ""
+    return f"CLUSTER OK: {who}, {spare}{protected}{instances} configured{warming}", 0
 
 
 def _in_short(findings: Iterable[Finding]) -> Iterator[str]:

@@ -48,11 +48,7 @@ class DiskTiming:
 
     def estimate(self) -> Mapping[str, DiskTimes]:
         """Return the times of each instance's slowest disk."""
-        cluster, samples, known = (
-            self._parts.cluster,
-            self._parts.cluster_state.storage_samples,
-            self._workloads.known(),
-        )
+        cluster, known = self._parts.cluster, self._workloads.known()
         if self._cache is None or cluster.configuration is None:
             return {}
         primitives = cluster.configured.primitives
@@ -60,15 +56,23 @@ class DiskTiming:
             (primitives, known),
             lambda: {name: list(claims_used(each, known, cluster.agents)) for name, each in primitives.items()},
         )
-        found = {}
-        for name, own in claims.items():
-            if times := [each for claim in own if (each := estimate_times(samples, _find_driver(self._cache, *claim)))]:
-                found[name] = max(times, key=lambda each: each.move_ms)
-        return found
+        return {name: times for name, own in claims.items() if (times := self._find_slowest(self._cache, own))}
+
+    def estimate_protected(self, node: str = "") -> list[DiskTimes]:
+        """Return the times of each protected workload's slowest disk, on one node or on all."""
+        if (catalog := self._parts.catalog) is None:
+            return []
+        disks = ([(each.namespace, claim) for claim in each.claims] for each in catalog.list_placements(node))
+        return [times for claims in disks if (times := self._find_slowest(catalog.cache, claims))]
+
+    def _find_slowest(self, cache: Cache, claims: list[tuple[str, str]]) -> DiskTimes | None:
+        samples = self._parts.cluster_state.storage_samples
+        times = filter(None, (estimate_times(samples, _find_driver(cache, *claim)) for claim in claims))
+        return max(times, key=lambda each: each.move_ms, default=None)
 
     def list_notices(self) -> Iterator[Finding]:
         if (file := self._parts.cluster.file) is not None:
-            for text in describe_slow_storage(file.fencing, self.estimate().values()):
+            for text in describe_slow_storage(file.fencing, [*self.estimate().values(), *self.estimate_protected()]):
                 yield Finding("slow-storage", text)
 
 

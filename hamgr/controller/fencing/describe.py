@@ -10,6 +10,7 @@ import structlog
 from hamgr.cluster.fence_targets import PodTarget, claims, patterns, planned_claims
 from hamgr.cluster.membership import UP
 from hamgr.cluster.released import released_together
+from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
 from hamgr.fencer.records import Pattern, Target
@@ -28,11 +29,17 @@ class FenceTargets:
         self._transitions = parts.transitions
         self._observations = parts.observations
         self._now = parts.now
+        self._parts = parts
 
     def node(self, node: str) -> Target:
         """A node as a target: all of our disks, since what is recorded of it may be behind."""
         together = released_together(self._cluster.cib(), node)
-        return replace(self._node(node), parked_may_stay=self._parked_may_stay(node), together=together)
+        return replace(
+            self._node(node),
+            parked_may_stay=self._parked_may_stay(node),
+            together=together,
+            protected=describe_protected(self._parts, node),
+        )
 
     def pod(self, pod: PodTarget) -> Target:
         """A pod as a target, with the disks of what lives and moves with it."""

@@ -227,7 +227,8 @@ class Fences:
                 return record
         first, *others = levels or self._config.levels_for(node)
         first = replace(first, delay=replace(first.delay, priority_s=delay_s))
-        record = self._fencer.fence(self._describe(node), why, by, (first, *others))
+        target = replace(self._describe(node), ordered=why.code in ("operator", "operator-anyway"))
+        record = self._fencer.fence(target, why, by, (first, *others))
         self._records[record.id] = record
         return record
 
@@ -285,7 +286,7 @@ class Fences:
         told = ", ".join(f"{namespace}/{name}" for namespace, name in pods)
         whose = {(pod.namespace, pod.name): pod.resource for pod in record.pods}
         instances = tuple(whose.get(pod) or pod[1].removesuffix(f"-{node}") for pod in pods)
-        return Ended(told, node, instances, record.outcome)
+        return Ended(told, node, () if record.target.protected else instances, record.outcome)
 
     def cleared(self, node: str) -> bool:
         """Whether a fenced node was seen to be back, rid of what it was fenced for."""

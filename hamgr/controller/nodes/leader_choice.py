@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from hamgr.kube.objects import LABEL_ROLE, Obj, labels_of
 from hamgr.kube.pods import has_ended, is_parked, node_of
@@ -10,12 +10,13 @@ from hamgr.local.protocol import PRESENT, Presence, parse
 from hamgr.store.values import Snapshot
 
 
-def has_freer(node: str, others: Iterable[str], pods: Iterable[Obj]) -> bool:
+def has_freer(node: str, others: Iterable[str], pods: Iterable[Obj], protected: Collection[str] = ()) -> bool:
     """Whether less depends on one of the other nodes. Least depends on one without instances, then on one to which no
-    client is sent to write, as that of a replica. pods: those of the cluster."""
+    client is sent to write, as that of a replica. pods: those of the cluster. protected: the nodes of protected
+    workloads."""
     running = [pod for pod in pods if not is_parked(pod) and not has_ended(pod)]
-    hosts = {node_of(pod) for pod in running}
-    active = {node_of(pod) for pod in running if LABEL_ROLE in labels_of(pod)}
+    hosts = {node_of(pod) for pod in running}.union(protected)
+    active = {node_of(pod) for pod in running if LABEL_ROLE in labels_of(pod)}.union(protected)
     return any((other in active, other in hosts) < (node in active, node in hosts) for other in others)
 
 

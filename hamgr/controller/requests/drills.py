@@ -15,9 +15,11 @@ from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc, verdict
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
+from hamgr.controller.requests.protected import find_protected_target, sample_readiness
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op, OpResult
+from hamgr.fencer.levels import volume
 from hamgr.fencer.reasons import reason
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Obj, name_of, uid_of
@@ -90,7 +92,7 @@ class Drills:
             while time.monotonic() < until:
                 probes.begin(self._questions(), executor.look)
                 time.sleep(_LOOKS_EVERY_S)
-                samples += probes.take()
+                samples += probes.take() + sample_readiness(self._parts.catalog)
                 if samples and time.monotonic() - told_at >= _TELLS_EVERY_S:
                     tell(api.Probed(tuple(samples)))
                     samples, told_at = [], time.monotonic()
@@ -111,14 +113,23 @@ class Drills:
         """Make the fault, on a cluster that is whole. Raises Refusal."""
         if order.fault not in FAULTS:
             raise Refusal(f"there is no fault {order.fault!r}: choose from {', '.join(FAULTS)}", Exit.USAGE)
+        protected = find_protected_target(self._parts, order.target)
+        if protected and order.fault == "container":
+            text = (
+                f"hamgr does not restart the containers of {order.target}: use `hamgr drill pod` or `hamgr drill node`"
+            )
+            raise Refusal(text, Exit.USAGE)
         self._require_whole()
         self._parts.recorder.emit("drill", f"{by} has started a drill: {_named(order)}", level="warning", by=by)
         if order.fault == "leader":
             return self._end_leader
+        at, why = self._parts.now(), reason("operator", user=f"{by}, in a drill")
+        if protected:  # as after a crash: deleting the pod would test only Kubernetes
+            fences = self._leader.fences
+            fences.fence_pod(protected, why, by, fences.config.levels_named(protected.node, volume.LEVEL.name))
+            return lambda: api.Struck(f"{order.target} on {protected.node}", at)
         if order.fault == "node":
             levels = self._leader.fences.levels(order.target, order.level) if order.level else ()
-            at = self._parts.now()
-            why = reason("operator", user=f"{by}, in a drill")
             fence = self._leader.fence_orders.fence_node(order.target, why, by, levels)
             return lambda: api.Struck(f"node {order.target}, fence {fence.id}", at)
         return self._strike_pod(order)

@@ -7,6 +7,7 @@ or refused with a sentence and an exit code.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -32,6 +33,7 @@ from hamgr.controller.requests import sets
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
 from hamgr.controller.requests.orders import Orders, doing
+from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.requests.replacements import Replacements
 from hamgr.doctor.checks import VOLUME_UNUSABLE
@@ -128,11 +130,13 @@ class RequestHandlers:
         leadership: Leadership | None = None,
         status_lags: Callable[[], bool] = bool,
         diagnose: Callable[[ClusterFile], api.Diagnosis] | None = None,
+        diagnose_workload: Callable[[ClusterFile, api.CheckProtection], api.Diagnosis] | None = None,
     ) -> None:
         """status_lags: as `Reporter.lags`."""
         self._parts = parts
         self._status_lags = status_lags
         self._diagnose = diagnose
+        self._diagnose_workload = diagnose_workload
         self._prepare = leader.prepare_for_request
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
@@ -167,6 +171,7 @@ class RequestHandlers:
             api.Ban: self._ban,
             api.CheckDisks: self._check_file,
             api.Diagnose: self._check_file,
+            api.CheckProtection: self._check_protection,
             api.CheckSwitchover: lambda order, _by: Following(sets.check_switchover(parts, order)),
             api.Cleanup: self._cleanup,
             api.Clear: self._clear,
@@ -208,8 +213,10 @@ class RequestHandlers:
             order = api.read_request(request.kind, request.version, request.body)
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
-        if self._cluster.configuration is None and not isinstance(order, api.CheckDisks | api.Diagnose):
-            raise Refusal("no cluster file was applied yet: run `hamgr adopt` or `hamgr apply -f FILE`", Exit.CONFIG)
+        if self._cluster.configuration is None and not isinstance(
+            order, api.CheckDisks | api.Diagnose | api.CheckProtection
+        ):
+            raise Refusal("no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`", Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         forced = self._replacements.require_startable(order)
         answer = self._handlers[type(order)](order, request.by)
@@ -224,6 +231,9 @@ class RequestHandlers:
 
     def _fence(self, order: api.Fence, by: str) -> api.FenceBegun:
         name = order.target
+        if target := find_protected_target(self._parts, name):
+            why, levels = self._order(by, "", anyway=order.anyway), self._levels(target.node, order.level)
+            return api.FenceBegun(self._fences.fence_pod(target, why, by, levels).id)
         pod = self._pod(name)
         levels = self._levels(name if pod is None else pod.node, order.level)
         where, only = (name, None) if pod is None else (pod.node, self._cluster.companions(pod.resource))
@@ -248,12 +258,11 @@ class RequestHandlers:
     def _plan_fence(self, order: api.PlanFence, by: str) -> Inquiry:
         """What `fence` would do; asked of Kubernetes, so it is answered later."""
         name = order.target
-        pod = self._pod(name)
-        node = name if pod is None else pod.node
-        levels = self._levels(node, order.level)
-        target = add_local_resources(self._parts, self._targets.node(node)) if pod is None else self._targets.pod(pod)
-        fences = self._fences
-        return Inquiry(lambda: _as_answer(fences.plan(target, levels)))
+        if (target := find_protected_target(self._parts, name)) is None:
+            pod = self._pod(name)
+            target = self._targets.pod(pod) if pod else add_local_resources(self._parts, self._targets.node(name))
+        fences, levels = self._fences, self._levels(target.node, order.level)
+        return Inquiry(lambda: _as_answer(fences.plan(replace(target, ordered=True), levels)))
 
     def _list_devices(self, order: api.ListDevices, by: str) -> api.FenceDeviceList:
         """The devices with the names of their parameters: values may be secrets."""
@@ -351,6 +360,14 @@ class RequestHandlers:
 
     # --- a file that is not applied yet ------------------------------------------------------------------------------
 
+    def _check_protection(self, order: api.CheckProtection, by: str) -> Inquiry:
+        diagnose, records = self._diagnose_workload, self._cluster_state.records
+        if diagnose is None or self._parts.catalog is None:
+            raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
+        file = self._cluster.file or load_yaml(_EMPTY, "the file", Registry().specs(), cluster_file_levels())
+        selected = select_nodes(file, records, self._observations.take_inventory(records.memberships))
+        return Inquiry(lambda: diagnose(selected, order))
+
     def _check_file(self, order: api.CheckDisks | api.Diagnose, by: str) -> Inquiry:
         """Compare a cluster file with the objects in Kubernetes. Nothing is changed."""
         kube, diagnose, applied = self._kube, self._diagnose, self._cluster.file
@@ -373,7 +390,7 @@ class RequestHandlers:
             assert kube is not None
             disks = look(kube, cib, file.agents)
             unusable = [found.text for found in diagnosis.findings if found.code == VOLUME_UNUSABLE]
-            others = [found.text for found in diagnosis.findings if found.code != VOLUME_UNUSABLE]
+            others = [found.text for found in diagnosis.findings if found.code not in (VOLUME_UNUSABLE, "unprotected")]
             return api.DiskFindings((*disks.problems, *unusable), (*disks.notes, *others))
 
         return Inquiry(read_and_check)
@@ -531,7 +548,7 @@ class RequestHandlers:
         if order.fault == "node":
             self._node(order.target)
             self._levels(order.target, order.level)
-        elif order.fault != "leader":
+        elif order.fault != "leader" and not find_protected_target(self._parts, order.target):
             self._resource(order.target)
         return Inquiry(self._drills.strike(order, by))
 

@@ -42,7 +42,12 @@ class SilentNodes:
         parts, file = self._parts, self._parts.cluster.file
         if file is None or parts.observations.promise(node) is not None:  # it ends its instances itself
             return False
-        wait_s = choose_wait_s(file.fencing, parts.cluster_state.state(node), self._timing.estimate())
+        wait_s = choose_wait_s(
+            file.fencing,
+            parts.cluster_state.state(node),
+            self._timing.estimate(),
+            self._timing.estimate_protected(node),
+        )
         if not wait_s:
             return False
         if node not in self._silences:

@@ -8,7 +8,7 @@ from typing import Any
 
 import structlog
 
-from hamgr.api.events import Event
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.cluster.state import WriteQueue
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
@@ -29,8 +29,9 @@ class EventRecorder:
         self._events = events
         self._now = now
         self._held: list[Event] | None = None  # of a transition that is tried again; None: there is none
-        kept = [] if events is None else events.take_over()
-        self._before = {event.text for value in kept if (event := Event.from_value(value)).level == "warning"}
+        kept = [] if events is None else list(map(Event.from_value, events.take_over()))
+        self._before = {event.text for event in kept if event.level == "warning"}
+        self.workload_events = [event for event in kept if event.code in (WORKLOAD_DOWN, WORKLOAD_UP)]
 
     def has_warned(self, text: str) -> bool:
         """Whether an earlier leader has told this, and it is still in the log."""
@@ -101,7 +102,10 @@ class EventRecorder:
         else:
             text = f"{shown.target} could not be fenced: {shown.error}"
         level = "error" if record.outcome is Outcome.FAILED else "warning"
-        hit = sorted({pod.resource for pod in record.pods} if record.target.pods is not None else running)
+        hit = sorted(
+            {pod.resource or pod.workload for pod in record.pods} if record.target.pods is not None else running
+        )
+        hit += [each.name for each in record.protected if each.name not in hit]
         told = {name: getattr(shown, name) for name in ("outcome", "action", "target", "took_s", "requested_by")}
         told |= {"by_level": shown.level, "executed_by": shown.executed_by, **_given(error=shown.error)}
         self.emit("fence", text, level=level, node=record.target.node, fence=record.id, resources=hit, **told)

@@ -10,7 +10,7 @@ from math import inf
 
 import structlog
 
-from hamgr.api.requests import CheckResult, Diagnosis
+from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
@@ -22,8 +22,10 @@ from hamgr.controller.apart import Submit
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.inquiry import read_workloads
 from hamgr.controller.disks.workloads import Workloads
+from hamgr.controller.fencing.protected_targets import make_judge
 from hamgr.controller.parts import Parts
-from hamgr.doctor.checks import CHECKS, DAEMON_CHECKS, RIGHTS_MISSING
+from hamgr.doctor import protected
+from hamgr.doctor.checks import CHECKS, CLUSTER_CHECKS, DAEMON_CHECKS, RIGHTS_MISSING
 from hamgr.doctor.facts import DaemonFacts, Facts, Survey, take_survey
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
@@ -63,6 +65,40 @@ class Checkup:
 
     def diagnose(self, file: ClusterFile) -> Diagnosis:
         """Run all checks on fresh facts. Raises KubeError."""
+        checks, kube, catalog = self._diagnose_setup(file).checks, self._deps.executor_deps.kube, self._deps.catalog
+        if kube is None or catalog is None:
+            return Diagnosis(checks)
+        workloads, judge = catalog.list_workloads(), make_judge(catalog.cache, file, file.to_live_cib())
+        checks += tuple(protected.diagnose_protected(kube, judge, workloads)) if workloads else ()
+        others = tuple(protected.find_unprotected(catalog, self._parts.settings.namespace))
+        return Diagnosis((*checks, CheckResult("unprotected workloads", others)))
+
+    def diagnose_workload(self, file: ClusterFile, order: CheckProtection) -> Diagnosis:
+        """Run the checks that concern one workload, as if it were protected. Raises KubeError, ValueError."""
+        kube, catalog = self._deps.executor_deps.kube, self._deps.catalog
+        assert kube is not None
+        assert catalog is not None
+        workload = protected.read_candidate(kube, catalog.cache, order)
+        workloads = [workload, *(each for each in catalog.list_workloads() if each.id != workload.id)]
+        own = protected.diagnose_protected(kube, make_judge(catalog.cache, file, file.to_live_cib()), workloads)
+        checks = (*(each for each in self._diagnose_setup(file).checks if each.name in CLUSTER_CHECKS), *own)
+        subjects = ("", workload.id)
+        return Diagnosis(
+            tuple(replace(each, findings=tuple(f for f in each.findings if f.resource in subjects)) for each in checks)
+        )
+
+    def _check_protected(self, file: ClusterFile, cib: Cib) -> list[Finding]:
+        kube, catalog = self._deps.executor_deps.kube, self._deps.catalog
+        if kube is None or catalog is None or not (workloads := catalog.list_workloads()):
+            return []
+        judge = make_judge(catalog.cache, file, cib)
+        try:
+            return [*protected.check_rights(kube, workloads), *protected.check_room(kube, judge, workloads)]
+        except KubeError as error:
+            log.info("survey_failed", error=error.message)
+            return []
+
+    def _diagnose_setup(self, file: ClusterFile) -> Diagnosis:
         cib, kube = file.to_live_cib(), self._deps.executor_deps.kube
         if kube is None:
             daemons = self._collect_daemon_facts()
@@ -83,6 +119,7 @@ class Checkup:
             self._surveyed, self._survey_due_at = file, now + _SURVEY_EVERY_S
         facts = self._collect_facts(file, cib, self._workloads.known(), self._survey)
         found = [replace(one, severity=WARNING) for check in CHECKS if check.in_status for one in check.run(facts)]
+        found += [replace(one, severity=WARNING) for one in self._check_protected(file, cib)]
         self.findings = tuple(one for one in found if one.code == RIGHTS_MISSING)
         self.notices = tuple(one for one in found if one.code != RIGHTS_MISSING)
 

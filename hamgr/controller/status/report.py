@@ -88,9 +88,10 @@ class Reporter:
         others: Callable[[], Iterable[Finding]] = tuple,
         notices: Callable[[], Iterable[Finding]] = tuple,
         not_parked: Callable[[], Mapping[str, str]] = dict,
+        extend: Callable[[StatusDoc], StatusDoc] | None = None,
     ) -> None:
         """standbys: as `Parking.wanted`; not_parked: as `Parking.refusals`. submit: has drafts filled in. others:
-        findings of others."""
+        findings of others. extend: adds the protected workloads."""
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -112,6 +113,7 @@ class Reporter:
         self._standbys = standbys
         self._not_parked = not_parked
         self._others = others
+        self._extend = extend or (lambda document: document)
         self._notices = notices
         self._submit = submit
         self._outlook = outlook
@@ -203,7 +205,7 @@ class Reporter:
         """Note how everything is at this moment, and have the rest made of it elsewhere."""
         cib = None if self._cluster.configuration is None else self._cluster.cib()
         draft = Draft(
-            begun=self._quickly_said(),
+            begun=self._extend(self._quickly_said()),
             cib=cib,
             now=int(self._now()),
             in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
@@ -362,7 +364,7 @@ class Reporter:
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)
         elif idle:
             yield Finding(
-                "no-configuration", "no cluster file was applied yet: run `hamgr adopt` or `hamgr apply -f FILE`"
+                "no-configuration", "no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`"
             )
         for astray in self._auditor.findings:
             severity = CRITICAL if astray.critical else WARNING
@@ -510,7 +512,18 @@ class Reporter:
 def bounded(value: Any, max_bytes: int = _MAX_BYTES) -> Any:
     """The document as etcd takes it: long texts are cut; if that is not enough, long lists, history first."""
     value = _cut(value)
-    for field in ("fencing", "failed", "failcounts", "bans", "notices", "findings", "warnings", "resources", "nodes"):
+    for field in (
+        "fencing",
+        "failed",
+        "failcounts",
+        "bans",
+        "notices",
+        "findings",
+        "warnings",
+        "protected",
+        "resources",
+        "nodes",
+    ):
         if len(encode(value)) <= max_bytes:
             return value
         if field in value:

@@ -81,6 +81,15 @@ def _build_mariadb() -> Layer:
     return layer
 
 
+def _build_postgres() -> Layer:
+    layer, home = Layer(), Path("/usr/lib/postgresql")
+    for folder in (home, Path("/usr/share/postgresql"), Path("/usr/share/zoneinfo")):
+        layer.add_tree(folder, folder, skip=("bitcode", "man", "posix", "right"))
+    layer.add_programs(["locale"])
+    layer.add_libraries(home.glob("*/bin/*"))
+    return layer
+
+
 def _build_etcd() -> Layer:
     layer, binary = Layer(), find_etcd().path
     layer.add_file(Path("/usr/local/bin/etcd"), binary)
@@ -144,6 +153,7 @@ RECIPES: Mapping[str, Recipe] = {
     "busybox": Recipe((_build_shell,), command=("sh",)),
     "etcd": Recipe((_build_shell, _build_etcd), command=("etcd",)),
     "kvapp": Recipe((_build_shell, _build_python, _build_kvapp), ("python3", "-u", "/opt/kvapp.py")),
+    "postgres": Recipe((_build_shell, _build_postgres), command=("sh",)),
     "mariadb": _MARIADB,
     "mariadb-safe": replace(_MARIADB, env={"MARIADB_LAUNCHER": "mysqld_safe"}),
     "hamgr": Recipe(

@@ -1,0 +1,17 @@
+{{- if .Values.protectAllNamespaces }}
+# Enough to fence protected pods. hamgrd can create no pod and read no Secret outside `namespaces`.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: hamgrd-protect
+rules:
+  - {apiGroups: [""], resources: [pods], verbs: [patch, delete]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: hamgrd-protect
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: hamgrd-protect}
+subjects:
+  - {kind: ServiceAccount, name: hamgrd, namespace: {{ .Release.Namespace }}}
+{{- end }}

@@ -1,0 +1,59 @@
+{{- /*
+Removes the taints of nodes that are still fenced, once hamgrd can set no more. The lookup finds nothing under
+`helm template`, where this Job would run at installation.
+*/}}
+{{- if lookup "v1" "Namespace" "" "kube-system" }}
+{{- $name := printf "%s-untaint" .Release.Name }}
+{{- $hook := dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+    helm.sh/hook-weight: "1"
+spec:
+  backoffLimit: 2
+  template:
+    spec:
+      serviceAccountName: {{ $name }}
+      restartPolicy: Never
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      tolerations: {{ toJson (.Values.etcd.tolerations | default list) }}
+      containers:
+        - name: untaint
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [hamgr, untaint]
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            seccompProfile: {type: RuntimeDefault}
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+{{- end }}

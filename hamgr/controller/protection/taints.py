@@ -1,0 +1,74 @@
+"""Removes the fence taint from nodes that are back. It goes by the Node objects, so it needs no record of the fence."""
+
+from __future__ import annotations
+
+from hamgr.cluster.memo import Memo
+from collections.abc import Collection
+from concurrent.futures import Future
+from functools import partial
+
+import structlog
+
+from hamgr.cluster.membership import MembershipState
+from hamgr.controller.apart import Submit
+from hamgr.controller.parts import Parts
+from hamgr.kube.csi_sources import csi_source
+from hamgr.kube.errors import KubeError
+from hamgr.kube.fence_taint import FENCED, set_fence_taint
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import has_taint, ready
+from hamgr.kube.objects import NODE, Obj, name_of
+from hamgr.kube.volumes import in_use, volume_of
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.workloads import find_pv
+
+_EVERY_S = 0.5
+
+log = structlog.get_logger(__name__)
+
+
+class TaintSweeper:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, catalog: Catalog, kube: Kube, submit: Submit) -> None:
+        self._parts, self._catalog, self._kube, self._submit = parts, catalog, kube, submit
+        self._running: Future[None] | None = None
+        self._due_at = parts.clock()
+        self._tainted = Memo[list[Obj]]()
+
+    def list_tainted(self) -> list[Obj]:
+        cache = self._catalog.cache
+        return self._tainted.of((cache.changes(NODE),), lambda: [n for n in cache.list(NODE) if has_taint(n, FENCED)])
+
+    def advance(self, being_fenced: Collection[str]) -> None:
+        if self._parts.clock() < self._due_at or (self._running and not self._running.done()):
+            return
+        self._due_at = self._parts.clock() + _EVERY_S
+        if back := [node for node in self.list_tainted() if name_of(node) not in being_fenced and self._is_back(node)]:
+            self._running = self._submit(partial(self._remove, back))
+
+    def _is_back(self, node: Obj) -> bool:
+        name, parts = name_of(node), self._parts
+        is_down = parts.cluster_state.membership(name) in (MembershipState.LOST, MembershipState.FENCED)
+        return not (is_down and name in parts.cluster.nodes) and bool(ready(node)) and not self.find_stale_mount(node)
+
+    def find_stale_mount(self, node: Obj) -> str:
+        """Return a claim that the node has lost but may still mount. A new pod there would reuse that mount."""
+        catalog, reported = self._catalog, set(in_use(node))
+        held = {(each.namespace, claim) for each in catalog.list_placements(name_of(node)) for claim in each.claims}
+        disks = {(each.namespace, claim) for each in catalog.list_workloads() for claim in each.list_disks(catalog.cache)}
+        for namespace, claim in sorted(disks - held):
+            if (pv := find_pv(catalog.cache, namespace, claim)) and csi_source(pv):
+                volume = volume_of(pv)
+                if reported & {volume.unique_name, volume.released_mark}:
+                    return f"{namespace}/{claim}"
+        return ""
+
+    def _remove(self, nodes: list[Obj]) -> None:
+        for node in nodes:
+            try:
+                set_fence_taint(self._kube, node, present=False)
+            except KubeError as error:  # the status reports the taint for as long as it stays
+                log.info("fence_taint_not_removed", node=name_of(node), error=error.message)
+            else:
+                log.info("fence_taint_removed", node=name_of(node))

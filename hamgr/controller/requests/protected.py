@@ -1,0 +1,59 @@
+"""Requests that name a protected workload or one of its pods."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+
+from hamgr.api.exits import Exit
+from hamgr.api.requests import Sample
+from hamgr.cluster.membership import UP
+from hamgr.controller.fencing.describe import node_target
+from hamgr.controller.fencing.protected_targets import make_current_judge
+from hamgr.controller.parts import Parts
+from hamgr.controller.requests.refusal import Refusal
+from hamgr.fencer.records import Target
+from hamgr.kube.objects import name_of
+from hamgr.kube.pods import is_ready, node_of
+from hamgr.kube.volumes import claims_of
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.workloads import Placement
+
+
+def find_protected_target(parts: Parts, name: str) -> Target | None:
+    """Return the target for a protected [NAMESPACE/]POD, or for a workload's first pod. Raises Refusal."""
+    if parts.catalog is None or name in parts.cluster.nodes:
+        return None
+    found = [
+        replace(placement, claims=placement.claims.intersection(claims_of(pod)))
+        for placement in parts.catalog.list_placements()
+        for pod in placement.pods
+        if name in (name_of(pod), f"{placement.namespace}/{name_of(pod)}", *(each.id for each in placement.workloads))
+    ]
+    if len({each.namespace for each in found}) > 1:
+        raise Refusal(f"several namespaces have a protected pod {name}: write NAMESPACE/{name}", Exit.USAGE)
+    return _make_target(parts, parts.catalog, found[0]) if found else None
+
+
+def _make_target(parts: Parts, catalog: Catalog, placement: Placement) -> Target:
+    judge, node = make_current_judge(parts, catalog.cache), placement.node
+    if (protected := judge.describe(placement)) is None:
+        raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
+    users = (pod for pod in placement.pods if placement.claims.intersection(claims_of(pod)))
+    return replace(
+        node_target(node, (), (), (), parts.observations),
+        pods=tuple((placement.namespace, name_of(pod)) for pod in users),
+        protected=(protected,),
+        alive=parts.cluster_state.membership(node) in UP,
+        ordered=True,
+    )
+
+
+def sample_readiness(catalog: Catalog | None) -> list[Sample]:
+    """Return for a drill whether all pods of each workload are ready."""
+    samples = []
+    for workload in catalog.list_workloads() if catalog else ():
+        nodes = sorted(node_of(pod) for pod in workload.pods if is_ready(pod))
+        if workload.replicas:
+            samples.append(Sample(workload.id, ",".join(nodes), round(time.time(), 3), len(nodes) >= workload.replicas))
+    return samples

@@ -1,0 +1,52 @@
+"""Settings of a protected workload that are slow or unsafe, each with the patch that corrects it."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+
+from hamgr.api.status import Finding
+from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
+from hamgr.protection.workloads import WORDS, Workload
+
+_LONG_DELAY_S = 10
+_SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe|centos/mariadb(?![\w-])")
+# mysqld_safe ignores SIGTERM. This needs no password, and no program that an image could lack.
+_STOP_SERVER = (
+    'for p in /proc/[0-9]*; do read -r name <$p/comm; case $name in mysqld|mariadbd) kill "${p#/proc/}"; '
+    "while [ -e $p ]; do sleep 0.2; done;; esac; done"
+)
+
+
+def advise(workload: Workload) -> Iterator[Finding]:
+    for code, problem, spec in _find_problems(workload):
+        patch = shlex.quote(json.dumps({"spec": spec}, separators=(",", ":")))
+        command = f"kubectl -n {workload.namespace} patch {WORDS[workload.kind]} {name_of(workload.obj)} -p {patch}"
+        cost = "which restarts the pod" if "template" in spec else "which restarts nothing"
+        yield Finding(code, f"{workload.id} {problem}. Apply this patch, {cost}: `{command}`", resource=workload.id)
+
+
+def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
+    if workload.kind is DEPLOYMENT and (workload.obj["spec"].get("strategy") or {}).get("type") != "Recreate":
+        problem = "uses RollingUpdate on one disk, so an upgrade can hang, or run two servers on the same files"
+        yield "rolling-update", problem, {"strategy": {"type": "Recreate", "rollingUpdate": None}}
+    for container in listed_in(workload.template.get("spec") or {}, "containers"):
+        for code, problem, change in _check_container(container):
+            yield code, problem, {"template": {"spec": {"containers": [{"name": container["name"], **change}]}}}
+
+
+def _check_container(container: Obj) -> Iterator[tuple[str, str, Obj]]:
+    started = " ".join([container.get("image", ""), *(container.get("command") or ()), *(container.get("args") or ())])
+    if _SAFE_WRAPPER.search(started) and not (container.get("lifecycle") or {}).get("preStop"):
+        problem = "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
+        yield "ignores-sigterm", problem, {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _STOP_SERVER]}}}}
+    for kind in ("startupProbe", "readinessProbe"):
+        probe = container.get(kind) or {}
+        delay_s, period_s = probe.get("initialDelaySeconds", 0), probe.get("periodSeconds", 10)
+        if max(delay_s, period_s) > _LONG_DELAY_S:
+            problem = f"has a {kind} that can keep clients waiting for {delay_s + period_s} s after each start"
+            patience_s = period_s * probe.get("failureThreshold", 3) + (delay_s if kind == "startupProbe" else 0)
+            change = {"initialDelaySeconds": 0, "periodSeconds": 2, "failureThreshold": (patience_s + 1) // 2}
+            yield "readiness-delay", problem, {kind: change}

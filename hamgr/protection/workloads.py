@@ -1,0 +1,155 @@
+"""A labelled Deployment, StatefulSet or claim, with its pods and the nodes that hold its disks."""
+
+from __future__ import annotations
+
+from hamgr.fencer.obstacles import is_to_detach
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from hamgr.kube.cache import Cache
+from hamgr.kube.objects import (
+    DEPLOYMENT,
+    PV,
+    PVC,
+    STATEFUL_SET,
+    VOLUME_ATTACHMENT,
+    Kind,
+    Obj,
+    controller_of,
+    labels_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from hamgr.kube.pods import has_ended, node_of
+from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
+
+LABEL_PROTECT = "hamgr.io/protect"
+PROTECTED = {LABEL_PROTECT: "true"}
+ANNOTATION_REPLICAS = "hamgr.io/allow-replicas"
+WORDS = {DEPLOYMENT: "deployment", STATEFUL_SET: "statefulset", PVC: "pvc"}
+_KINDS = {name: kind for kind, word in WORDS.items() for name in (word, kind.plural, kind.name.lower())}
+_KINDS |= {"deploy": DEPLOYMENT, "sts": STATEFUL_SET}
+
+
+def parse_reference(reference: str) -> tuple[str, Kind, str]:
+    """Split [NAMESPACE/]KIND/NAME. Raises ValueError."""
+    found = re.fullmatch(r"(?:([a-z0-9][a-z0-9-]*)/)?(\w+)(?:\.apps)?/([a-z0-9][a-z0-9.-]*)", reference)
+    if found is None or found[2].lower() not in _KINDS:
+        raise ValueError(f"{reference!r} is not a workload: write deployment/NAME, statefulset/NAME or pvc/NAME")
+    return found[1] or "", _KINDS[found[2].lower()], found[3]
+
+
+def format_id(namespace: str, kind: Kind, name: str) -> str:
+    return f"{namespace}/{WORDS[kind]}/{name}"
+
+
+def find_parent(pod: Obj) -> tuple[Kind, str] | None:
+    """Return the pod's Deployment or StatefulSet. A ReplicaSet is named after its Deployment and a hash."""
+    owner, suffix = controller_of(pod), f"-{labels_of(pod).get('pod-template-hash')}"
+    if owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix):
+        return DEPLOYMENT, owner["name"].removesuffix(suffix)
+    return (STATEFUL_SET, owner["name"]) if owner.get("kind") == STATEFUL_SET.name else None
+
+
+def find_pv(cache: Cache, namespace: str, claim: str) -> Obj | None:
+    return cache.get(PV, ((cache.get(PVC, claim, namespace) or {}).get("spec") or {}).get("volumeName") or "")
+
+
+@dataclass(frozen=True)
+class Workload:
+    kind: Kind
+    obj: Obj
+    pods: tuple[Obj, ...]
+
+    @classmethod
+    def collect(cls, kind: Kind, obj: Obj, neighbors: Iterable[Obj]) -> Workload:
+        """Choose the object's pods among those of its namespace."""
+
+        def is_own(pod: Obj) -> bool:
+            return name_of(obj) in claims_of(pod) if kind is PVC else find_parent(pod) == (kind, name_of(obj))
+
+        return cls(kind, obj, tuple(pod for pod in neighbors if is_own(pod) and not has_ended(pod)))
+
+    @property
+    def id(self) -> str:
+        return format_id(self.namespace, self.kind, name_of(self.obj))
+
+    @property
+    def namespace(self) -> str:
+        return namespace_of(self.obj)
+
+    @property
+    def template(self) -> Obj:
+        """Empty for a claim."""
+        return self.obj["spec"].get("template") or {}
+
+    @property
+    def replicas(self) -> int:
+        return int(bool(self.pods) if self.kind is PVC else self.obj["spec"].get("replicas", 1))
+
+    def list_disks(self, cache: Cache) -> list[str]:
+        """Return the claims that must move with its pods. Shared claims that it only reads need not."""
+        name, users = name_of(self.obj), (self.template, *self.pods)
+        own = {name} if self.kind is PVC else set()
+        for number in range(self.replicas if self.kind is STATEFUL_SET else 0):
+            own.update(claims_of_set(name, self.obj["spec"], number).values())
+        own.update(*map(written_claims, users))
+        for claim in {claim for pod in users for claim in claims_of(pod)} - own:
+            if (pv := find_pv(cache, self.namespace, claim)) and is_to_detach(pv, read_only=True):
+                own.add(claim)
+        return sorted(own)
+
+
+@dataclass(frozen=True)
+class Placement:
+    """What is fenced together on one node. Workloads that share a claim there have one placement."""
+
+    workloads: tuple[Workload, ...]
+    node: str
+    claims: frozenset[str]
+
+    @property
+    def name(self) -> str:
+        return self.workloads[0].id
+
+    @property
+    def namespace(self) -> str:
+        return self.workloads[0].namespace
+
+    @property
+    def pods(self) -> list[Obj]:
+        own = (pod for workload in self.workloads for pod in workload.pods)
+        return list({uid_of(pod): pod for pod in own if node_of(pod) == self.node}.values())
+
+    def includes(self, workload: Workload) -> bool:
+        return any(each.id == workload.id for each in self.workloads)
+
+    def find_volumes(self, cache: Cache) -> dict[str, Obj]:
+        return {claim: pv for claim in sorted(self.claims) if (pv := find_pv(cache, self.namespace, claim))}
+
+
+def list_placements(cache: Cache, workloads: Sequence[Workload]) -> list[Placement]:
+    found: dict[tuple[str, str], list[Placement]] = defaultdict(list)
+    for workload in workloads:
+        for node, claims in _locate_disks(cache, workload):
+            others = found[node, workload.namespace]
+            shared = [each for each in others if each.claims & claims]
+            members = (*(member for each in shared for member in each.workloads), workload)
+            others[:] = [each for each in others if not each.claims & claims]
+            others.append(Placement(members, node, claims.union(*(each.claims for each in shared))))
+    return [placement for group in found.values() for placement in group]
+
+
+def _locate_disks(cache: Cache, workload: Workload) -> Iterator[tuple[str, frozenset[str]]]:
+    """A disk stays attached to a dead node even after its pod was deleted."""
+    found: dict[str, set[str]] = defaultdict(set)
+    for claim in workload.list_disks(cache):
+        pv = find_pv(cache, workload.namespace, claim)
+        attachments = cache.indexed(VOLUME_ATTACHMENT, name_of(pv)) if pv else ()
+        nodes = [node_of(pod) for pod in workload.pods if claim in claims_of(pod)]
+        for node in filter(None, (*nodes, *(each["spec"]["nodeName"] for each in attachments))):
+            found[node].add(claim)
+    return ((node, frozenset(claims)) for node, claims in sorted(found.items()))
