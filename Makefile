@@ -21,12 +21,12 @@ setup: ## install Debian packages and the virtual environment
 	@tools/setup
 
 setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
-	@tools/setup-real
+	@tools/setup-real pg_ctlcluster:postgresql psql:postgresql-client
 
 ifneq ($(filter classic vm,$(SET)),)
 demo: demo-$(SET)
 else
-demo: $(SETUP_BACK_END) ## measure MariaDB's outage in eight faults (SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
+demo: $(SETUP_BACK_END) ## measure the outages of a protected and an adopted MariaDB (DEMO_ARGS=--trace: all events; SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.demo $(BACK_END) $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
 endif
 
@@ -91,6 +91,13 @@ manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 
 campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 replays one; SET=replicated or replicated-three: on MariaDB; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.campaign $(BACK_END) $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
+
+.PHONY: campaign-protected tutorial
+campaign-protected: setup-real ## N (30) fault schedules against protected workloads, with hamgr from its chart (FIRST=123 N=1 repeats one)
+	HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -rP tests/real/test_protect_campaign.py $(PYTEST_ARGS)
+
+tutorial: setup ## run docs/tutorial.md, and write the commands' output into it (root)
+	HAMGR_WRITE_DOCS=1 $(BIN)/pytest -q tests/e2e/test_tutorial.py
 
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: checks for lost rows and leaks
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
