@@ -37,7 +37,7 @@ class Application:
 
     title: str
     objects: str
-    cluster_file: str
+    cluster_file: str  # empty: Kubernetes runs the Deployment, and hamgr protects it
     service: str
     selector: str
     results: Path
@@ -59,7 +59,7 @@ def _has_replica(status: StatusDoc) -> bool:
 
 
 SINGLE = Application(
-    title="MariaDB on a ReadWriteOnce disk",
+    title="A MariaDB whose pod hamgr runs, as after `hamgr adopt`",
     objects="mariadb.yaml",
     cluster_file="mariadb-cluster.yaml",
     service="mariadb",
@@ -67,6 +67,14 @@ SINGLE = Application(
     results=Path("build/demo.json"),
     calm="the cluster to be whole, with a parked standby",
     is_whole=_has_standby,
+)
+PROTECTED = replace(
+    SINGLE,
+    title="A plain MariaDB Deployment after `hamgr protect`",
+    cluster_file="",
+    results=Path("build/demo-protected.json"),
+    calm="the cluster to be whole",
+    is_whole=lambda status: bool(status.protected) and not status.found,
 )
 REPLICATED = Application(
     title="Two MariaDB servers, master and slave, a disk each",
@@ -81,4 +89,4 @@ REPLICATED = Application(
 REPLICATED_THREE = replace(
     REPLICATED, title="Three MariaDB servers, one master, a disk each", cluster_file="replicated-three.yaml"
 )
-APPLICATIONS: Mapping[str, Application] = {"single": SINGLE, "replicated": REPLICATED}
+APPLICATIONS: Mapping[str, Application] = {"protected": PROTECTED, "single": SINGLE, "replicated": REPLICATED}

@@ -1,4 +1,4 @@
-"""The commands of docs/tutorial.md work as written."""
+"""The commands of docs/tutorial.md work as written. `make tutorial` also writes their output into that page."""
 
 import os
 import re
@@ -10,18 +10,25 @@ import pytest
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs/tutorial.md"
+BLOCK = re.compile(r"(```sh\n(.*?)```\n)(```text\n.*?```\n)?", re.DOTALL)
+SEPARATOR = "end-of-block\n"
 
 
 def test_the_tutorial(tmp_path):
-    script = "".join(re.findall(r"```sh\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(), re.DOTALL))
+    commands = [block[2] for block in BLOCK.finditer(PAGE.read_text())]
     env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     env["HAMGR_SANDBOX_DIR"] = str(tmp_path / "sandbox")
     options = {"cwd": ROOT, "env": env, "capture_output": True, "text": True, "timeout": 500}
     try:
-        done = subprocess.run(["bash", "-exc", script], check=False, **options)
+        done = subprocess.run(["bash", "-exc", f"echo {SEPARATOR}".join(commands)], check=False, **options)
     finally:
         subprocess.run(["hamgr", "sandbox", "down"], check=False, **options)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "succeeded by level stop" in done.stdout
-    assert "node n2 fell silent" in done.stdout
-    assert "No acknowledged write can have been lost" in done.stdout
+    output = dict(zip(commands, done.stdout.split(SEPARATOR), strict=True))
+    assert "deployment/mariadb stays down if its node dies" in output["hamgr doctor\n"]
+    assert "1 of 1 ready" in output["hamgr status\n"]
+    assert "fell silent" in output["hamgr incident\n"]
+    assert "No acknowledged write can have been lost" in output["hamgr incident\n"]
+    if os.environ.get("HAMGR_WRITE_DOCS"):
+        PAGE.write_text(BLOCK.sub(lambda m: m[1] + (f"```text\n{output[m[2]]}```\n" if m[3] else ""), PAGE.read_text()))

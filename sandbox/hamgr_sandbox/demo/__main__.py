@@ -34,10 +34,19 @@ _FAILURES = (SandboxError, NetworkError, NotInTime, ApiError, pymysql.MySQLError
 
 def main() -> int:
     options = _options()
+    is_tour = not (options.set or options.only or options.keep)
+    for name in ("protected", "single") if is_tour else (options.set or "single",):
+        options.set, options.application = name, APPLICATIONS[name]
+        if code := _run_demo(options):
+            return code
+    return 0
+
+
+def _run_demo(options: argparse.Namespace) -> int:
     chosen = [act for act in ACTS[options.set] if not options.only or act.name in options.only]
     acts = [act for act in chosen if not act.left_out]
     console = Console(highlight=False, width=None if sys.stdout.isatty() else _WIDTH)
-    teller = Display(console)
+    teller = Display(console, trace=options.trace)
     if not acts:
         print(f"demo: nothing to run: {'; '.join(left_out(chosen))}", file=sys.stderr)
         return int(Exit.NO_PERMISSION)
@@ -45,7 +54,7 @@ def main() -> int:
     baseline = None
     try:
         results = _hamgr(acts, options, teller, console)
-        if options.baseline:
+        if options.baseline and options.set == "single":
             baseline = _kubernetes(acts, options, teller, console)
     except _FAILURES as error:
         print(f"demo: {error}", file=sys.stderr)
@@ -61,7 +70,7 @@ def main() -> int:
         console.print(sentence, style="yellow")
     for sentence in sentences:
         console.print(sentence, style="bold green" if kept and sentence is sentences[0] else "" if kept else "bold red")
-    console.print(f"Every step: {options.application.results}", style="dim")
+    console.print(f"Every step: {options.application.results}\n", style="dim")
     return 0 if kept else 1
 
 
@@ -72,9 +81,9 @@ def _options() -> argparse.Namespace:
     parser.add_argument(
         "--set",
         choices=APPLICATIONS,
-        default="single",
-        help="one server, or a master and replicas",
+        help="a protected Deployment, one server that hamgr runs, or a primary and a replica (default: the first two)",
     )
+    parser.add_argument("--trace", action="store_true", help="print every event of the cluster")
     parser.add_argument("--kubernetes", choices=BACK_ENDS, default=STAND_IN, help="the back end")
     parser.add_argument("--runs", type=int, default=1, help="number of runs; the table shows medians")
     names = dict.fromkeys(act.name for acts in ACTS.values() for act in acts)
@@ -90,9 +99,8 @@ def _options() -> argparse.Namespace:
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("--runs must be at least 1")
-    options.application = APPLICATIONS[options.set]
-    if options.baseline and options.set != "single":
-        parser.error("--baseline works with one server only: plain Kubernetes does not promote replicas")
+    if options.baseline and options.set not in (None, "single"):
+        parser.error("--baseline works only with --set single")
     if options.keep and options.baseline:
         parser.error("--keep and --baseline cannot be combined: both need the sandbox")
     return options

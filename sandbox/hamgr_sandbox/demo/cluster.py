@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import time
@@ -81,14 +82,18 @@ class DemoCluster:
 
     def up(self, say: Callable[[str], None]) -> None:
         """Start the sandbox, create the example's objects and wait until the database answers through its Service."""
-        self.sandbox.down()
-        self.sandbox.up(say)
+        self.start_sandbox(say)
         self._create_objects()
         if self.hamgr:
-            self._store = Store(self.sandbox.etcd.store_config("sandbox"))
             self._apply()
         say("waiting for the database's first start")
         self.wait(self._answers, 180, "the database to answer through its Service")
+
+    def start_sandbox(self, say: Callable[[str], None]) -> None:
+        self.sandbox.down()
+        self.sandbox.up(say)
+        if self.hamgr:
+            self._store = Store(self.sandbox.etcd.store_config("sandbox"))
 
     def down(self) -> None:
         if self._store is not None:
@@ -97,18 +102,22 @@ class DemoCluster:
         self.sandbox.down()
 
     def _create_objects(self) -> None:
+        is_plain = not (self.hamgr and self.application.cluster_file)
         for collection, obj in example_objects(self.application.objects):
             if obj["kind"] == "Secret":
                 self.password = obj["stringData"].get("root-password", self.password)
-            if not self.hamgr and obj["kind"] == "Deployment":
+            if is_plain and obj["kind"] == "Deployment":
                 obj["spec"]["replicas"] = 1
-            if not self.hamgr and obj["kind"] == "Service":
+            if is_plain and obj["kind"] == "Service":
                 del obj["spec"]["selector"]["hamgr.io/role"]
                 obj["spec"].pop("publishNotReadyAddresses", None)  # without the label, readiness has to decide
             self.request("post", collection, obj)
 
     def _apply(self) -> None:
-        self.order("apply", "-f", str(EXAMPLES / self.application.cluster_file))
+        if self.application.cluster_file:
+            self.order("apply", "-f", str(EXAMPLES / self.application.cluster_file))
+        else:
+            self.order("protect", "deployment/mariadb", "--yes")
 
     # --- what goes on beside the client ------------------------------------------------------------------------------
 
@@ -160,7 +169,8 @@ class DemoCluster:
     def order(self, *arguments: str) -> None:
         """An operator's `hamgr ...`, until it returns. Raises NotInTime with what it said when it failed."""
         command = [sys.executable, "-m", "hamgr.cli.main", "--config", str(self.sandbox.layout.user_settings)]
-        done = subprocess.run([*command, *arguments], capture_output=True, text=True, check=False)
+        env = os.environ | {"KUBECONFIG": str(self.sandbox.kubeconfig)}
+        done = subprocess.run([*command, *arguments], env=env, capture_output=True, text=True, check=False)
         if done.returncode:
             raise NotInTime(f"hamgr {arguments[0]} failed: {done.stderr.strip()}")
 

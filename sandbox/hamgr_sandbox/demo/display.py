@@ -11,7 +11,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from hamgr.api.events import Event
+from hamgr.api.events import WORKLOAD_UP, Event
+from hamgr.api.status import CLIENTS, DISK
 from hamgr_sandbox.demo.faults import Act
 from hamgr_sandbox.demo.result import Result
 
@@ -25,10 +26,25 @@ def short(text: str) -> str:
     return " ".join(_LONG_NAME.sub(r"\1…", _UID.sub("", text)).split())
 
 
+def _summarize(event: Event) -> str:
+    """Return one short line for a milestone of a failover, and "" for any other event."""
+    data = event.data
+    if event.code == "fence":
+        return f"the fence of {data['target']} by level {data['by_level']} has {data['outcome']}"
+    if event.code == "operation" and event.level != "info":
+        return f"the {data['task']} of {event.resource} on {event.node} reports a fault"
+    if event.code == "operation" and data["task"] in ("start", "promote") and data.get("purpose") not in (DISK, CLIENTS):
+        return f"{event.resource} is {'started' if data['task'] == 'start' else 'promoted'} on {event.node}"
+    is_milestone = event.code in ("leader", WORKLOAD_UP) or (event.code, event.level) == ("node", "warning")
+    return event.text if is_milestone else ""
+
+
 class Display:
     """Prints the story, each line with its time: since the beginning, or since the fault that is being told of."""
 
-    def __init__(self, console: Console, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, console: Console, clock: Callable[[], float] = time.monotonic, *, trace: bool = True) -> None:
+        """trace: print every event in full, not only the milestones."""
+        self._trace = trace
         self._console = console
         self._clock = clock
         self._began = clock()
@@ -48,6 +64,10 @@ class Display:
 
     def event(self, seconds: float, event: Event) -> None:
         """Something the cluster told."""
+        if not self._trace:
+            if text := _summarize(event):
+                self._line(f"{seconds:+6.2f}", text, _STYLES.get(event.level, ""))
+            return
         indent = "    " if event.code == "decision" else ""
         self._line(f"{seconds:+6.2f}", indent + short(event.text), _STYLES.get(event.level, ""))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
@@ -223,4 +223,6 @@ REPLICATED_ACTS = (
         strike=_reseed,
     ),
 )
-ACTS = {"single": SINGLE_ACTS, "replicated": REPLICATED_ACTS}
+# The kubelet of the replacement takes up to ten seconds to report its volume.
+PROTECTED_ACTS = tuple(replace(act, bound_s=act.bound_s + 10) for act in SINGLE_ACTS if act.name.startswith("host-"))
+ACTS = {"protected": PROTECTED_ACTS, "single": SINGLE_ACTS, "replicated": REPLICATED_ACTS}
