@@ -33,6 +33,7 @@ from hamgr_agents.passwords import PasswordSource, find_password
 from hamgr_agents.pod import ACTIONS, PARAMETERS, PodAgent
 from hamgr_agents.pod_template import secret_behind
 from hamgr_agents.pre_stop import has_template_hook
+from hamgr_agents.reachability import find_witness, is_rejected
 from hamgr_agents.sql import (
     LOCK_WAIT_TIMEOUT,
     STARVING,
@@ -116,6 +117,7 @@ _WHY_LOCKED = (
 )
 _WELL = Answer(heard=True, unprobed="")
 _NAME_AN_ACCOUNT = "check the parameters user, secret and secret_key"
+_OPEN_THE_PORT = "Admit all nodes' addresses in the NetworkPolicy, or repair the pod network"
 _LET_IT_WRITE = "let the monitoring account write to hamgr.probe, or set write_probe: false"
 
 _WAITS = (
@@ -156,6 +158,9 @@ class MariaDbAgent(PodAgent):
 
     def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
         """Trouble is the server's silence; what a living server complains about is a remark."""
+        return self._query(ctx, pod)
+
+    def _query(self, ctx: ActionContext, pod: Obj, *, is_repeat: bool = False) -> Answer:
         import pymysql  # 50 ms of import, and only here
 
         where = f"MariaDB in pod {name_of(pod)}"
@@ -176,6 +181,11 @@ class MariaDbAgent(PodAgent):
             if not (is_silence(error) or code in _AILING or _BROKEN.search(text)):
                 why = f"hamgr cannot query {where}: {_sentence(unread) if unread else text}"
                 return Answer(remark=why, heard=True, unprobed=f"{why}; {_NAME_AN_ACCOUNT}")
+            if found := find_witness(ctx, pod, login.port, error):
+                if is_rejected(error) and not is_repeat:  # the server may have begun to listen in between
+                    return self._query(ctx, pod, is_repeat=True)
+                why = f"{found}, but the leader cannot connect to port {login.port}. {_OPEN_THE_PORT}"
+                return Answer(remark=f"{where} is not monitored with SQL: {why}", unreachable=why)
             return Answer(trouble=f"{where} does not answer: {text}", heard=not is_silence(error))
         return replace(self._write(ctx, login, where) if writes else _WELL, attributes=attributes)
 
@@ -259,7 +269,7 @@ class MariaDbAgent(PodAgent):
             with Session(self._some_login(ctx, pod)[0]) as session:
                 return self.is_stuck(ctx, session, pod)
         except (pymysql.MySQLError, OSError) as error:
-            return is_silence(error)
+            return is_silence(error) and not find_witness(ctx, pod, port_of(ctx), error)
 
     def is_stuck(self, ctx: ActionContext, session: Session, pod: Obj) -> bool:
         """Of a server that is to be stopped. The row of a monitor that was ended for that is waited for: once the

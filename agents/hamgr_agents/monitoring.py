@@ -36,7 +36,8 @@ class Answer:
     degraded: it serves, and something has to be done about it that no recovery does. broken: it cannot serve here, and
     waiting helps nothing. hangs: nor will its processes end when they are told to. heard: it has said so itself, from
     the pod's own address. unprobed: why its disk could not be tried, and what to do; empty: it was, or need not be;
-    None: nothing new is known about that. attributes: for its node, as in `ActionResult`.
+    None: nothing new is known about that. attributes: for its node, as in `ActionResult`. unreachable: why the
+    application counts as serving although the leader cannot connect to it.
     """
 
     trouble: str = ""
@@ -47,6 +48,7 @@ class Answer:
     hangs: bool = False
     unprobed: str | None = None
     attributes: Mapping[str, str | None] = field(default_factory=dict)
+    unreachable: str = ""
 
     @property
     def is_well(self) -> bool:

@@ -17,6 +17,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
@@ -188,7 +189,7 @@ class _Asked:
 
 
 class MountReporter:
-    """Answers questions about this node's mounts and pods, anew whenever an answer changes. One thread.
+    """Answers questions about this node's mounts and pods, anew whenever an answer changes.
 
     ``find``: ways to find a pod's processes (`selffence_find.WAYS`), besides those that cost no privilege.
     ``others``: what else a daemon is asked in the same way, ``{NAME: ARGUMENT}``, and answers once: by the name.
@@ -209,6 +210,7 @@ class MountReporter:
         self._mountinfo = mountinfo
         self._find = tuple({*_ALWAYS_BY, *find})
         self._others = others
+        self._pool = ThreadPoolExecutor(8, "answers")  # a slow answer must not delay those about mounts
         self._prefix = f"{ASKS}{node}/"
         self._lock = threading.Lock()
         self._asked: dict[str, _Asked] = {}
@@ -227,6 +229,7 @@ class MountReporter:
         self._stop.set()
         self._wake()
         self._thread.join(timeout=5)
+        self._pool.shutdown(wait=False, cancel_futures=True)
         if self._watch is not None:
             self._watch.stop()
         os.close(self._wake_write)
@@ -304,15 +307,20 @@ class MountReporter:
     def _answer_others(self) -> None:
         with self._lock:
             asked, self._other_questions = self._other_questions, []
-        for identity, question, lease in asked:
-            name = min(question.keys() & self._others.keys())  # there is one answer, however much is asked
-            try:
-                answer = self._others[name](question[name])
-                self._store.transact(puts={ANSWERS + identity: Leased(answer, lease)})
-            except LeaseLost:
-                pass  # nobody waits any more
-            except (TypeError, ValueError) as error:  # an odd question
-                log.info("question_not_understood", question=name, error=str(error))
+        for each in asked:
+            self._pool.submit(self._answer_other, *each)
+
+    def _answer_other(self, identity: str, question: Json, lease: int) -> None:
+        name = min(question.keys() & self._others.keys())  # there is one answer, however much is asked
+        try:
+            answer = self._others[name](question[name])
+            self._store.transact(puts={ANSWERS + identity: Leased(answer, lease)})
+        except LeaseLost:
+            pass  # nobody waits any more
+        except (TypeError, ValueError) as error:  # an odd question
+            log.info("question_not_understood", question=name, error=str(error))
+        except Exception:
+            log.exception("question_not_answered", question=name)
 
     def _look(self, question: _Asked, mountinfo: str) -> tuple[str, int]:
         """The name of the answer, and its value."""

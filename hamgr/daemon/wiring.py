@@ -29,6 +29,7 @@ from hamgr.daemon.logs import dropped_lines, lines_since
 from hamgr.daemon.member import Member
 from hamgr.daemon.mounts import MountQuestions, MountReporter
 from hamgr.daemon.notify import Notifier
+from hamgr.daemon.reach import SQL_ANSWERS, answer_leader, ask_node
 from hamgr.daemon.selffence.bound import Bound, bound_of, guard_options, may_live
 from hamgr.daemon.selffence.client import SelfFence, Sights, stand_down
 from hamgr.daemon.selffence.instances import Instances
@@ -156,6 +157,7 @@ def _build(
         *(store, settings.node, boot_id, base / settings.mountinfo_file, settings.self_fence.find),
         others={
             LOG_SINCE: lambda since: pack(lines_since(float(since))),
+            SQL_ANSWERS: partial(answer_leader, sight.cache if sight else None, settings.cluster, settings.node),
             END_PROCESSES: Crash(store, settings.node, {"cgroup", "environment", *settings.self_fence.find}),
         },
     )
@@ -326,7 +328,10 @@ def _controller(
     notifier: Notifier,
     alive: Callable[[], None],
 ) -> Controller:
-    questions = MountQuestions(store) if notice is None else MountQuestions(store, notice.answers)
+    def may_answer(node: str) -> bool:
+        return notice is None or notice.answers(node)
+
+    questions = MountQuestions(store, may_answer)
 
     def on_leading(token: Token | None) -> None:
         leads = "following" if token is None else f"leading with token {token.revision}"
@@ -345,6 +350,7 @@ def _controller(
             unmounted=questions.unmounted,
             departed=questions.departed,
             blocked_s=questions.blocked_s,
+            answers_locally=partial(ask_node, store, may_answer),
         ),
         fencer=_FencerFactory(settings, store, sight, questions),
         cache=sight.cache if sight else None,

@@ -157,6 +157,8 @@ class ActionContext:
     record: SharedRecord = field(default_factory=NoRecord)
     in_progress: Callable[[str, float], None] = lambda _what, _limit_s: None
     templates: SharedRecord | None = None  # where pod agents keep the template that last served, for each instance
+    answers_locally: Callable[[str, str, int], bool | None] = lambda _node, _uid, _port: None
+    """By node, pod UID and port: whether a MySQL server answers the hamgrd on its own node; None: unknown."""
 
     @property
     def number(self) -> int | None:

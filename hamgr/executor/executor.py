@@ -87,6 +87,7 @@ class ExecutorDeps:
     orders: Callable[[str], Mapping[str, str]] = lambda _instance: {}
     host: Callable[[str], HostView] = _unknown_host
     templates: Callable[[str], SharedRecord | None] = lambda _instance: None
+    answers_locally: Callable[[str, str, int], bool | None] = lambda _node, _uid, _port: None
 
 
 @dataclass(slots=True)
@@ -612,6 +613,7 @@ class Executor:
             unmounted=_told("is the volume {} away from {}", around.unmounted),
             departed=_told("is pod {} gone from {}", around.departed),
             blocked_s=around.blocked_s,
+            answers_locally=around.answers_locally,
             host=around.host,
             clock=self._clock,
             peers=around.peers(op.resource) if in_set else (),

@@ -37,6 +37,7 @@ __all__ = [
     "SUCCESSOR",
     "UNPROBED",
     "UNPROMOTED",
+    "UNREACHABLE",
     "UNSAFE",
     "UNSTARTABLE",
     "UNTENDED",
@@ -70,6 +71,8 @@ UNSAFE = "unsafe-"
 """Prefix of an attribute of any instance, in a set or not, that says how it may lose acknowledged writes: a warning."""
 UNPROBED = "unprobed-"
 """Prefix of an attribute of any instance that says why its monitor would not notice a disk that hangs: a warning."""
+UNREACHABLE = "unreachable-"
+"""Prefix of an attribute of any instance that serves although the leader cannot connect to it: a warning."""
 UNSTARTABLE = "unstartable-"
 """Prefix of an attribute of any instance that runs and says what its next start would lack: a warning."""
 UNTENDED = "untended-"
@@ -93,6 +96,7 @@ PREFIXES = (
     ALONE,
     UNSAFE,
     UNPROBED,
+    UNREACHABLE,
     UNSTARTABLE,
     UNTENDED,
     AILING,

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import RUNS, Ocf
-from hamgr.executor.sets import AILING, UNPROBED
+from hamgr.executor.sets import AILING, UNPROBED, UNREACHABLE
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.objects import ANNOTATION_PARKED, POD, Obj, annotations_of, is_terminating, name_of, pod_name
 from hamgr.kube.pods import PodState, address_of, has_ended_by_itself, is_ours, is_unbound, judge_pod, unready_run
@@ -61,6 +61,8 @@ class PodMonitor(PodBase):
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
+        if ctx.interval_ms or answer.unreachable:
+            attributes[f"{UNREACHABLE}{ctx.name}"] = answer.unreachable or None
         result = self._patience.judge(ctx, pod, judged, answer)
         if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:
             attributes |= self._next_start.attributes(ctx, pod, self._check_failover)

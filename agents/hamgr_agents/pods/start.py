@@ -355,10 +355,7 @@ class PodStart(PodBase):
             if answer.broken:
                 return ActionResult(Ocf.ERR_GENERIC, answer.broken)
             if answer.trouble and not answer.heard:
-                return (
-                    f"{answer.trouble}, though its kubelet says it is ready: check whether a NetworkPolicy blocks "
-                    "traffic from the nodes"
-                )
+                return f"{answer.trouble}, though its kubelet says it is ready"
             return answer.trouble or ActionResult(Ocf.OK, answer.remark or answer.degraded)
         if judged.state in (PodState.BLOCKED, PodState.CRASHING, PodState.ENDED):
             return ActionResult(Ocf.ERR_GENERIC, judged.why)

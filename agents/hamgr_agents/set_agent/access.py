@@ -15,6 +15,7 @@ from hamgr.kube.pods import address_of, has_ended
 from hamgr.kube.volumes import UnusableVolume
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind
+from hamgr_agents.reachability import find_witness
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
 from hamgr_agents.replication.instance_pod import CERTIFICATES, SEEDED, certificates_of, data_claim, reports_as
 from hamgr_agents.set_agent.init_container import preparation_variable
@@ -54,7 +55,8 @@ class SetAccess(MariaDbAgent):
         try:
             self._group(ctx).record()
             for pod in self._running(ctx, ctx.number or 0):
-                self.login(ctx, pod)
+                if witness := find_witness(ctx, pod, self.login(ctx, pod).port, met):
+                    return f"{witness}, but hamgr cannot connect: {said(met)}"
         except Unavailable:  # the action is tried again
             raise
         except (KubeError, KeyError, ValueError) as error:

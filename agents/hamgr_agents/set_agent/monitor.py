@@ -18,6 +18,7 @@ from hamgr.executor.sets import (
     SAVED,
     SEED,
     UNPROBED,
+    UNREACHABLE,
     UNSAFE,
     UNTENDED,
     UNWATCHED,
@@ -77,6 +78,9 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
         if result.rc not in (Ocf.OK, Ocf.DEGRADED) or not result.heard:  # nobody knows more than what is on record
             if role_of(ctx) == PROMOTED:
                 return replace(result, rc=result.rc.promoted)
+            if not ctx.interval_ms and result.attributes.get(f"{UNREACHABLE}{ctx.name}") and self.is_master(ctx):
+                scored = {**result.attributes, **promotion_score(ctx.instance, SCORE_MASTER)}
+                return replace(result, rc=result.rc.promoted, attributes=scored)  # or its clients would be cut off
             why_down = result.attributes.get(f"{AILING}{ctx.name}")
             unfit = {**unpromotable(ctx), **self._no_reads(ctx, why_down)} if why_down else {}
             return replace(result, attributes={**result.attributes, **unfit})

@@ -35,6 +35,7 @@ from hamgr.executor.sets import (
     AILING,
     MISCONFIGURED,
     UNPROBED,
+    UNREACHABLE,
     UNSAFE,
     UNSTARTABLE,
 )
@@ -159,6 +160,8 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
             for prefix, (code, risk) in _WARNED_OF.items():
                 if why := _said_of(leaf, prefix, said):
                     yield Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
+            if why := _said_of(leaf, UNREACHABLE, said):
+                yield _report_unreachable(leaf, node, why)
             is_monitored = not (leaf.maintenance or node in unwatched)
             if (why := _said_of(leaf, AILING, said)) and is_monitored and (leaf.id, node) not in degraded:
                 then = "it has time to recover in place" if leaf.managed else "it is not managed"
@@ -166,6 +169,14 @@ def _of_attributes(doc: StatusDoc) -> Iterator[Finding | Lasting]:
                 found = Finding("resource-ailing", text, resource=leaf.id, node=node)
                 is_copy = leaf.role == "Unpromoted"
                 yield found if is_copy else Lasting(replace(found, severity=CRITICAL), until_then=found)
+
+
+def _report_unreachable(leaf: ResourceStatus, node: str, why: str) -> Finding:
+    if leaf.role in ("Promoted", "Unpromoted"):
+        code, risk = "set-unreachable", "cannot change its role, and would stay read-only after a restart"
+    else:
+        code, risk = "resource-unreachable", "would not fail over if its disk hung"
+    return Finding(code, f"{leaf.id} on {node} {risk}: {why}", resource=leaf.id, node=node)
 
 
 def _said_of(leaf: ResourceStatus, prefix: str, attributes: Mapping[str, str]) -> str | None:

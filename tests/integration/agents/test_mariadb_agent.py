@@ -18,12 +18,14 @@ from typing import Any
 
 import pymysql
 import pytest
+from fixtures.ports import free_port
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.sql import Login, Session, locked
 from hamgr_sandbox.disks import DiskStore
 
+from hamgr.daemon.reach import dial_server
 from hamgr.executor.agent import ActionContext, ActionTimeout
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Barred
@@ -594,3 +596,24 @@ def test_a_pod_that_is_unready_for_lack_of_connections_is_not_failed(world, cont
         now[0] += 200
         result = agent.perform("monitor", ctx)
     assert (result.rc, "no connection left" in result.reason) == (Ocf.DEGRADED, True)
+
+
+def test_a_server_that_only_its_own_node_reaches_keeps_serving_until_it_hangs(context, params, server):
+    agent, now = MariaDbAgent(), [1000.0]
+    ctx = context("db", "n1", **params | {"sql_port": str(free_port())})  # as if a policy rejected the leader
+    ctx = replace(ctx, answers_locally=lambda *_: dial_server("127.0.0.1", server.port))
+    assert agent.perform("start", ctx).rc is Ocf.OK
+    ctx = replace(ctx, interval_ms=5000, clock=lambda: now[0], deadline=1e9)
+
+    def monitor_past_the_grace():
+        agent.perform("monitor", ctx)
+        now[0] += 11
+        return agent.perform("monitor", ctx)
+
+    result = monitor_past_the_grace()
+    assert (result.rc, result.heard, result.attributes["ailing-db"]) == (Ocf.OK, False, None)
+    assert "answers the hamgrd on n1" in result.attributes["unreachable-db"]
+    assert server.sql("SHOW STATUS LIKE 'Aborted_connects_preauth'")[0][1] == "0"
+    server.freeze()
+    result = monitor_past_the_grace()
+    assert (result.rc, result.attributes["unreachable-db"]) == (Ocf.ERR_GENERIC, None)

@@ -237,7 +237,7 @@ def test_a_ready_pod_that_the_leader_does_not_reach_is_explained(context: Contex
         def ask(self, ctx: ActionContext, pod: Obj) -> Answer:
             return Answer(trouble="it does not answer")
 
-    with pytest.raises(ActionTimeout, match=r"it does not answer, though its kubelet .* NetworkPolicy"):
+    with pytest.raises(ActionTimeout, match=r"it does not answer, though its kubelet says it is ready"):
         Silenced().perform("start", context("db", "n1", timeout_s=3, template=PLAIN))
 
 
