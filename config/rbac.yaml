@@ -105,6 +105,19 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create, patch]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [hamgr-cluster-files]
+    verbs: [get, patch]
+---
+# The leader keeps a copy of the cluster file here, for `hamgr config restore`. It outlives `helm uninstall`.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: hamgr-cluster-files
+  namespace: hamgr-system
+  annotations:
+    helm.sh/resource-policy: keep
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -19,6 +19,8 @@ from hamgr.kube.objects import (
     CONFIG_MAP,
     FINALIZER,
     LABEL_CLUSTER,
+    LABEL_INSTANCE,
+    LABEL_RESOURCE,
     POD,
     PVC,
     STATEFUL_SET,
@@ -77,6 +79,20 @@ class Handover:
         is_settled = len(own) == 1 and is_ready(own[0]) and workload.obj.get("status", {}).get("updatedReplicas")
         if spec.get("replicas", 1) == 1 and not (is_settled or is_adopted(workload.obj)):
             yield "its current template has no single ready pod: wait for `kubectl rollout status`, or scale it to 0"
+
+    def list_hamgr_pods(self) -> list[Obj]:
+        return [pod for pod in self.workload.list_pods(self.kube) if LABEL_CLUSTER in labels_of(pod)]
+
+    def find_running_resource(self, cluster: str) -> str:
+        """Return the id of the resource whose pod uses the workload's claims, or an empty string."""
+        for pod in (pod for pod in self.list_hamgr_pods() if not is_terminating(pod)):
+            labels, refusal = labels_of(pod), f"cannot adopt {self.workload}: pod {name_of(pod)} belongs to"
+            if labels[LABEL_CLUSTER] != cluster:
+                raise AdoptionError(f"{refusal} the hamgr cluster {labels[LABEL_CLUSTER]}. Release it first")
+            if LABEL_INSTANCE in labels:
+                raise AdoptionError(f"{refusal} a replicated set. Run `hamgr config restore`")
+            return labels.get(LABEL_RESOURCE, "")
+        return ""
 
     def require_rights(self) -> None:
         """Check the caller's rights for both directions, since a failed adoption is undone."""
@@ -139,8 +155,7 @@ class Handover:
 
     def _await_hamgr_gone(self) -> None:
         def find_remains() -> str:
-            pods = (pod for pod in self.workload.list_pods(self.kube) if LABEL_CLUSTER in labels_of(pod))
-            return next((f"hamgr to stop pod {name_of(pod)}" for pod in pods), "")
+            return next((f"hamgr to stop pod {name_of(pod)}" for pod in self.list_hamgr_pods()), "")
 
         self.wait(find_remains)
 

@@ -35,13 +35,23 @@ def choose_agent(workload: Workload) -> tuple[str, Obj]:
     return "pod", {}
 
 
+def make_resource_id(workload_name: str) -> str:
+    stem = workload_name.replace(".", "-")[:_LONGEST_ID].rstrip("-")
+    return stem if stem[0].isalpha() else f"app-{stem}"
+
+
 def find_application(file: ClusterFile, workload: Workload) -> Primitive | None:
     """Return the resource that runs the workload's template."""
     return next((p for p in primitives(file.to_cib()) if source_of(p) == (workload.namespace, str(workload))), None)
 
 
-def add_group(text: str, file: ClusterFile, workload: Workload, services: Sequence[str], agent: str = "") -> str:
-    """Return the cluster file with a group of the workload's disks, pod and Services."""
+def add_group(
+    text: str, file: ClusterFile, workload: Workload, services: Sequence[str], agent: str = "", running_as: str = ""
+) -> str:
+    """Return the cluster file with a group of the workload's disks, pod and Services.
+
+    running_as: the resource id on hamgr's running pod. Raises AdoptionError if another resource has that id.
+    """
     taken = {part.id for top in file.to_cib().resources for part in tree(top)} | {"fencing"}
 
     def reserve(wanted: str) -> str:
@@ -53,8 +63,11 @@ def add_group(text: str, file: ClusterFile, workload: Workload, services: Sequen
         where = {} if workload.namespace == file.namespace else {"namespace": workload.namespace}
         return {"id": name, "agent": kind, "params": params | where}
 
-    stem = workload.name.replace(".", "-")[:_LONGEST_ID].rstrip("-")
-    name = reserve(stem if stem[0].isalpha() else f"app-{stem}")
+    if running_as in taken:
+        raise AdoptionError(
+            f"cannot adopt {workload}: it runs as {running_as}, which now names another resource. Release it first"
+        )
+    name = reserve(running_as or make_resource_id(workload.name))
     detected, params = choose_agent(workload)
     pod = describe(name, agent or detected, template_from=str(workload), **(params if agent in ("", detected) else {}))
     pod["params"]["claim"] = workload.claims[0]

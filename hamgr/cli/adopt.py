@@ -26,6 +26,7 @@ from hamgr.cli.name_check import published
 from hamgr.cli.release import Release
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.homes import HOMES
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.objects import (
     name_of,
@@ -47,11 +48,15 @@ class Adoption:
         self.is_new = find_application(file, workload) is None
         if self.is_new and (obstacles := list(handover.find_obstacles())):
             raise AdoptionError(f"cannot adopt {workload}: {'; '.join(obstacles)}")
+        if self._revision is None and (homes := store.get(HOMES)) and homes.value:  # a new file would stop them
+            raise AdoptionError("etcd has records of resources but no cluster file: run `hamgr config restore` first")
+        running_as = handover.find_running_resource(store.config.cluster) if self.is_new else ""
+        self._restarts = self.is_new and not running_as
         handover.read_claims()
         services = workload.find_services(handover.kube)
         self._after = self._before
         if self.is_new:
-            self._after = add_group(self._before, file, workload, list(map(name_of, services)), agent)
+            self._after = add_group(self._before, file, workload, list(map(name_of, services)), agent, running_as)
         file = check_file(Change(self._after, f"the cluster file with {workload}"))
         self._parts = [part for part in find_resources(file, workload) if isinstance(part, Primitive)]
         named = {holdings_of(part).service for part in self._parts}
@@ -89,9 +94,11 @@ class Adoption:
             return f"{self._workload} is in the cluster file already.\n{render_patches(self._patches)}\n"
         before = self._before if self._revision else ""
         grace_s = self._workload.pod_spec.get("terminationGracePeriodSeconds", 30)
+        changes = difference(before, self._after, "cluster file", "after the adoption")
+        if not self._restarts:
+            return f"{changes}\n\nExpected downtime: none. hamgr takes its running pod back.\n"
         return (
-            f"{difference(before, self._after, 'cluster file', 'after the adoption')}\n\n"
-            f"{render_patches(self._patches)}\n\n"
+            f"{changes}\n\n{render_patches(self._patches)}\n\n"
             f"Expected downtime: one restart. The pod gets up to {grace_s} s to stop, then its disk is detached and "
             "attached again, and the application starts.\n"
         )
@@ -103,13 +110,14 @@ class Adoption:
             handover.stop_own_pod()
             for patch in self._service_patches:  # only now: a terminating pod may serve until its end
                 patch.apply(handover.kube)
-            if self.is_new:
+            if self._restarts:
                 handover.await_detach()
+            if self.is_new:
                 is_written = True  # even a write that fails may have arrived
                 write(self._store, self._revision, self._after, f"adopt {self._workload}")
             handover.wait(self._find_unstarted)
         except (Exception, KeyboardInterrupt):
-            if self.is_new and (self._workload.spec.get("replicas") != 0 or is_adopted(self._workload.obj)):
+            if self._restarts and (self._workload.spec.get("replicas") != 0 or is_adopted(self._workload.obj)):
                 self._undo(is_written=is_written)
             raise
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tempfile
+from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -180,6 +181,23 @@ def rollback(ctx: click.Context, /, number: int, **how: Any) -> int:
         return put_in_force(store, change, **how)
     finally:
         store.close()
+
+
+@config.command()
+@click.option("--print", "only_print", is_flag=True, help="Print the copy instead, to merge it with a newer file.")
+@_YES
+@order_options
+@click.pass_context
+def restore(ctx: click.Context, /, only_print: bool, **how: Any) -> int:
+    """Apply the copy of the cluster file that is kept in Kubernetes, after etcd has lost its data."""
+    from hamgr.cli.config_copy import fetch_lost_copy
+
+    with closing(open_store(target(ctx))) as store:
+        copy = fetch_lost_copy(target(ctx), store)
+        if only_print:
+            click.echo(copy.text, nl=False)
+            return Exit.OK
+        return put_in_force(store, Change(copy.text, f"the copy of revision {copy.number} from {copy.at}"), **how)
 
 
 @click.command(name="set")

@@ -41,6 +41,7 @@ class Target:
     cluster: str = ""
     open: Callable[[], Store] | None = None
     kubernetes: KubeConfig | None = None  # as given to `kubectl hamgr`
+    namespace: str = ""  # hamgr's own, likewise
 
 
 def target(ctx: click.Context) -> Target:
@@ -101,6 +102,12 @@ def open_kube(target: Target) -> Kube:
     settings, base = _settings(target)
     section = _mapping(settings, "kubernetes")
     return Kube(target.kubernetes or KubeConfig(_path(section, "kubeconfig", base), _text(section, "context") or ""))
+
+
+def find_own_namespace(target: Target) -> str:
+    """Return the namespace in which hamgr keeps its own objects. Raises CommandError."""
+    named = target.namespace or _text(_mapping(_settings(target)[0], "kubernetes"), "namespace")
+    return named or os.environ.get("HAMGR_NAMESPACE") or "hamgr-system"
 
 
 def web_settings(target: Target) -> tuple[str, Path | None]:

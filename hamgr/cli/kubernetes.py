@@ -24,8 +24,13 @@ _EXITS: dict[type[KubeError], int] = {
 @contextmanager
 def open_as_user(where: Target) -> Iterator[Kube]:
     """A KubeError in the body becomes a CommandError."""
+    with translate_errors(), closing(Kube(where.kubernetes or KubeConfig())) as kube:
+        yield kube
+
+
+@contextmanager
+def translate_errors() -> Iterator[None]:
     try:
-        with closing(Kube(where.kubernetes or KubeConfig())) as kube:
-            yield kube
+        yield
     except KubeError as error:
         raise CommandError(" ".join(error.message.split()), _EXITS.get(type(error), Exit.ERROR)) from None

@@ -7,7 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 
+from hamgr.controller.chore import Chore
 from hamgr.controller.configuration.config_map import ConfigMapSource
+from hamgr.controller.configuration.copier import Copier
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.fencing.cleanup import FenceCleanup
@@ -56,6 +58,8 @@ class Background:
         self._token = 0 if leadership.token is None else leadership.token.revision
         self._status_map = StatusMap(self.kube, settings.namespace, cluster, deps.store, lambda: leadership.last_write)
         self._lease = LeaderLease(self.kube, settings.namespace, cluster, leadership.node, self._token, deps.now)
+        self.copier = Copier(self.kube, settings.namespace, deps.store)
+        self.chores: list[Chore] = [self.copier]
         self._source: ConfigMapSource | None = None
         if settings.config_map and self.kube is not None:
             place, events = settings.config_map, self.kube_events
@@ -72,6 +76,8 @@ class Background:
         self._lease.begin()
         self._status_map.begin()
         self.kube_events.begin()
+        for chore in self.chores:
+            chore.begin()
         if self._source is not None:
             self._source.begin()
 
@@ -83,6 +89,8 @@ class Background:
         """End them all; the next leader goes on."""
         if self._source is not None:
             self._source.close()
+        for chore in self.chores:
+            chore.close()
         self._lease.close()
         self._status_map.close()
         self.kube_events.close()

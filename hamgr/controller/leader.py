@@ -237,12 +237,12 @@ class Leader:
         """Hold all pods of ours against the records; what should not run is ended, or adopted.
 
         Not while the scheduler works: a standby that Kubernetes has started is on no record before its answer."""
-        if self._cluster.configuration is None or self._planner.awaited:
+        if self._planner.awaited:
             return
         labelled = list(pods)
         if why := self.auditor.look(labelled):
             self._transitions.reschedule(why)
-        if self._transitions.idle and not self.fences.running:
+        if self._cluster.configuration is not None and self._transitions.idle and not self.fences.running:
             self._cluster.forget_homes(labelled)
 
     # --- by hand -----------------------------------------------------------------------------------------------------

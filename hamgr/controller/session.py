@@ -157,7 +157,11 @@ class LeaderSession:
             submit=self._reports.submit,
             outlook=Outlook(parts, self._questions.submit),
             others=self._troubles_elsewhere,
-            notices=lambda: (*self._checkup.notices, *disks.timing.list_notices()),
+            notices=lambda: (
+                *self._checkup.notices,
+                *(notice for chore in self._background.chores for notice in chore.notices),
+                *disks.timing.list_notices(),
+            ),
             not_parked=self._parking.refusals,
             extend=self._protection.add_to if self._protection else None,
         )
@@ -241,6 +245,8 @@ class LeaderSession:
             yield Finding("alert", text)
         yield from self._leader.node_monitor.silent_nodes.list_findings()
         yield from self._checkup.findings
+        for chore in self._background.chores:
+            yield from chore.findings
         yield from self._parking.findings()
         yield from self._background.images.findings()
 
@@ -467,6 +473,7 @@ class LeaderSession:
             return
         self._reporter.trouble = ""
         self._reporter.applied(applied)
+        self._background.copier.note_change()
         self._leader.configure(file)
         self._namespaces |= self._parts.cluster.namespaces
         if self._deps.alerts is not None:

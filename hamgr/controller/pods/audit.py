@@ -18,6 +18,7 @@ from hamgr.kube.objects import (
     ANNOTATION_PARKED,
     LABEL_CLUSTER,
     annotations_of,
+    home_of,
     instance_of,
     is_terminating,
     labels_of,
@@ -34,7 +35,8 @@ class Kind(StrEnum):
 
     STRAY = "stray-instance"  # runs where its resource does not run on record
     UNWATCHED = "unwatched-instance"  # runs where nothing is on record of its resource
-    UNKNOWN = "unknown-instance"  # of a resource that is neither configured nor on record
+    UNKNOWN = "unknown-instance"  # of a resource that was removed from the cluster file
+    UNRECORDED = "unrecorded-instance"  # of a resource that etcd knows nothing about
     MISNAMED = "misnamed-instance"  # under a name, or in a namespace, that no instance of its resource has
     LATE = "late-pod"  # on a node that was fenced before it came
     BORROWED = "borrowed-label"  # our label in a namespace that is none of ours
@@ -68,7 +70,7 @@ class Finding:
     @property
     def critical(self) -> bool:
         """Whether it may be a second writer."""
-        return self.kind not in (Kind.BORROWED, Kind.FOREIGN)
+        return self.kind not in (Kind.BORROWED, Kind.FOREIGN, Kind.UNRECORDED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,7 @@ class Known:
     expected: (resource, node) that run or are being started, by what is on record and under way; down: that do not run.
     dealt_with: UIDs of pods that fences of whole nodes knew of. living: fenced nodes that show life.
     being_fenced: nodes. namespaces: those that are ours beside the homes, by the file or by an earlier one.
+    recorded: (namespace, resource) of this and earlier cluster files. Only their pods are ever stopped.
     """
 
     cluster: str
@@ -91,10 +94,12 @@ class Known:
     living: frozenset[str] = frozenset()
     being_fenced: frozenset[str] = frozenset()
     namespaces: frozenset[str] = frozenset()
+    recorded: frozenset[tuple[str, str]] = frozenset()
 
 
 _KUBERNETES_DID_S = 2.0  # what follows a parked pod's start by itself: a fence that has just ended, say
 _PROBED_SOON_S = 10.0
+_RESTORE = "If etcd has lost its data, run `hamgr config restore`, or `hamgr adopt` its workload again"
 
 
 def audit(pods: Iterable[Mapping[str, Any]], known: Known) -> tuple[Finding, ...]:
@@ -117,15 +122,21 @@ def _judge(pod: Mapping[str, Any], known: Known) -> Iterator[Finding]:
             patience_s=patience_s,
         )
 
-    if namespace_of(pod) not in known.namespaces:
+    is_idle = is_terminating(pod) or (ANNOTATION_PARKED in annotations_of(pod) and not has_run(pod))
+    if known.namespaces and namespace_of(pod) not in known.namespaces:
         yield found(
             *(Kind.BORROWED, Rule.NONE),
-            f"has the label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod",
+            f"has the label {LABEL_CLUSTER} in a namespace that no resource uses: hamgr does not manage that pod. "
+            f"{_RESTORE}",
         )
+    elif home_of(pod) not in known.recorded and namespace_of(pod) not in known.homes.get(resource, ()):
+        if not is_idle:
+            text = f"runs on {node} and cannot fail over, because hamgr has no record of {resource}. {_RESTORE}"
+            yield found(Kind.UNRECORDED, Rule.NONE, text)
     elif known.memberships.get(node) is MembershipState.FENCED and uid_of(pod) not in known.dealt_with:
         if node not in known.being_fenced:
             yield _late(node in known.living, node, found)
-    elif is_terminating(pod) or (ANNOTATION_PARKED in annotations_of(pod) and not has_run(pod)):
+    elif is_idle:
         return
     elif resource not in known.homes:
         named = name_of(pod) == pod_name(resource, node)

@@ -86,6 +86,8 @@ class Auditor:
         return self._act_on(found)
 
     def _known(self) -> Known:
+        if self._cluster.configuration is None:  # pods are only reported then
+            return Known(self._cluster_name)
         expected: set[tuple[str, str]] = set()
         down: set[tuple[str, str]] = set()
         homes = dict(self._homes(self._cluster.configured))
@@ -109,6 +111,7 @@ class Auditor:
             frozenset(node for node in memberships if self._shows_life(node)),
             frozenset(record.target.node for record in self._fences.running),
             self._cluster.namespaces,
+            self._cluster_state.homes,
         )
 
     def _recorded_of(self, node: str) -> _Recorded:

@@ -34,6 +34,7 @@ KNOWN = Known(
     expected=frozenset({("db", "n1")}),
     down=frozenset({("db", "n2")}),
     dealt_with=frozenset({"old"}),
+    recorded=frozenset({("shop", "gone"), ("default", "db")}),
 )
 
 
@@ -150,6 +151,7 @@ def test_what_kubernetes_has_started_where_nothing_may_run_is_stopped() -> None:
 
 def test_an_instance_of_what_is_not_in_the_file_is_put_on_record_and_stopped() -> None:
     world = at_rest()
+    world.cluster_state.set_homes(world.cluster_state.homes | {("default", "gone")})  # an earlier file had it
     world.truth.add(("gone", "n2"))
     assert look(world, default("n2", resource="gone")) == [Kind.UNKNOWN]
     world.until(lambda: bool(world.ops("stop", "gone")))
@@ -161,6 +163,20 @@ def test_an_instance_of_what_is_not_in_the_file_is_put_on_record_and_stopped() -
     assert look(world, default("n2", resource="gone")) == []  # it is on record now
     world.settle()
     assert world.where("gone") == []
+
+
+@pytest.mark.parametrize("name", ["lost-n2", "by-hand"])
+def test_a_pod_that_etcd_has_no_record_of_is_reported_and_keeps_running(name: str) -> None:
+    world = at_rest()
+    world.truth.add(("lost", "n2"))
+    assert look(world, default("n2", resource="lost", name=name)) == [Kind.UNRECORDED]
+    world.settle()
+    assert (world.where("lost"), world.ended_pods) == (["n2"], [])
+
+
+def test_a_new_resource_does_not_stop_its_unrecorded_namesake_in_another_namespace() -> None:
+    (finding,) = audit([pod("n1", resource="web")], KNOWN)
+    assert (finding.kind, finding.rule) == (Kind.UNRECORDED, Rule.NONE)
 
 
 def test_what_runs_on_in_a_namespace_that_has_left_the_file_is_stopped() -> None:

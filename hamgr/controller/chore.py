@@ -1,0 +1,48 @@
+"""Periodic work of a leader that may block, and so runs beside the control loop."""
+
+from __future__ import annotations
+
+import threading
+from abc import ABC, abstractmethod
+
+import structlog
+
+from hamgr.api.status import Finding
+from hamgr.kube.errors import KubeError
+from hamgr.store.errors import StoreError
+
+log = structlog.get_logger(__name__)
+
+
+class Chore(ABC):
+    """Calls `run_once` in its own thread until the session ends. The status shows `findings` and `notices`."""
+
+    pause_s = 2.0
+
+    def __init__(self) -> None:
+        self.findings: tuple[Finding, ...] = ()
+        self.notices: tuple[Finding, ...] = ()
+        self._closed = threading.Event()
+
+    @abstractmethod
+    def run_once(self) -> None:
+        """May raise KubeError and StoreError: it is called again after `pause_s`."""
+
+    def begin(self) -> None:
+        threading.Thread(target=self._repeat, name=type(self).__name__, daemon=True).start()
+
+    def close(self) -> None:
+        self._closed.set()
+
+    def _repeat(self) -> None:
+        last_error = ""
+        while not self._closed.wait(self.pause_s):
+            try:
+                self.run_once()
+                last_error = ""
+            except (KubeError, StoreError) as error:
+                if str(error) != last_error:
+                    log.info("chore_delayed", chore=type(self).__name__, error=str(error))
+                last_error = str(error)
+            except Exception:
+                log.exception("chore_failed", chore=type(self).__name__)

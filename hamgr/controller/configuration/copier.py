@@ -1,0 +1,55 @@
+"""Keeps the copy of the cluster file in Kubernetes current, for `hamgr config restore`."""
+
+from __future__ import annotations
+
+import time
+
+from hamgr.api.status import Finding
+from hamgr.cluster.config_copy import SECRET_NAME, make_copy, read_copy
+from hamgr.controller.chore import Chore
+from hamgr.kube.errors import Forbidden, Invalid, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import SECRET, revision_of
+from hamgr.store.revisions import current, history
+from hamgr.store.store import Store
+
+_VERIFY_EVERY_S = 120.0
+
+
+class Copier(Chore):
+    pause_s = 1.0
+
+    def __init__(self, kube: Kube | None, namespace: str, store: Store) -> None:
+        super().__init__()
+        self._kube, self._namespace, self._store = kube, namespace, store
+        self._changes, self._copied, self._due_at = 0, 0, 0.0
+
+    def note_change(self) -> None:
+        self._changes += 1
+
+    def run_once(self) -> None:
+        changes = self._changes
+        if self._kube is None or (changes == self._copied and time.monotonic() < self._due_at):
+            return
+        try:
+            self._save(self._kube)
+            self.notices = ()
+        except (Forbidden, NotFound, Invalid) as error:
+            text = (
+                f"the cluster file is only in etcd, because Secret {self._namespace}/{SECRET_NAME} cannot be written "
+                f"({error.reason}). Upgrade the chart, or apply config/rbac.yaml of this version"
+            )
+            self.notices = (Finding("configuration-not-copied", text),)
+        self._copied, self._due_at = changes, time.monotonic() + _VERIFY_EVERY_S
+
+    def _save(self, kube: Kube) -> None:
+        if (revision := current(self._store)) is None or not revision.text:
+            return
+        path, cluster = SECRET.path(SECRET_NAME, self._namespace), self._store.config.cluster
+        try:
+            secret = kube.get(path)
+        except NotFound:  # the manifests create it, so that hamgrd needs no right to create Secrets
+            secret = kube.post(SECRET.collection(self._namespace), {"metadata": {"name": SECRET_NAME}})
+        if (copy := read_copy(secret, cluster)) is None or copy.text != revision.text:
+            data = make_copy(secret, cluster, history(self._store) or [revision])
+            kube.patch_merge(path, {"metadata": {"resourceVersion": revision_of(secret)}, "data": data})
