@@ -27,6 +27,7 @@ from hamgr.kube.objects import (
     LABEL_READS,
     LABEL_RESOURCE,
     LABEL_ROLE,
+    LABEL_SERVES,
     POD,
     ROLE_ACTIVE,
     SERVICE,
@@ -58,6 +59,7 @@ from hamgr.kube.services import (
 from hamgr_agents import reads
 from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import Due, access, ask_for, look_up, settle, waiting
+from hamgr_agents.parked_clients import admit_parked_pods, exclude_parked_pods
 
 _PATIENCE_S = 5.0
 _SERVES = (PodState.READY, PodState.CUT_OFF)
@@ -72,7 +74,8 @@ class ServiceAgent(Agent):
         shortdesc="Sends a Service's clients to the active pod",
         longdesc=(
             "Labels the pod of another resource on this node as the active one and waits until the Service's "
-            "endpoints show it. The Service must select hamgr.io/role: active, or have no selector: then hamgr writes "
+            "endpoints show it. The Service must select hamgr.io/role: active or hamgr.io/serves: yes, or have no "
+            "selector: then hamgr writes "
             "its endpoints, and clients do not depend on Kubernetes' controller manager.\nWith role unpromoted it "
             "labels the instances of a promotable set that may serve reads, on any node. That Service must select "
             "hamgr.io/reads: yes."
@@ -158,7 +161,7 @@ class ServiceAgent(Agent):
             why = _no_master(ctx, instance) or f"there is no pod {namespace}/{name} to send clients to"
             return ActionResult(Ocf.ERR_GENERIC, why)
         try:
-            wrong = self._service_problem(ctx, {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE})
+            wrong = self._service_problem(ctx, {**labels_of(pod), LABEL_ROLE: ROLE_ACTIVE, LABEL_SERVES: "yes"})
         except (NotFound, Forbidden) as error:
             return waiting(error.message)
         if wrong:
@@ -277,11 +280,10 @@ class ServiceAgent(Agent):
         patience = ctx.clock() + min(_PATIENCE_S, ctx.left_s() / 2)
 
         def step() -> ActionResult | str:
-            here = [
-                pod
-                for pod in of_resource(via, ctx.cluster, ctx.text("resource"), namespace)
-                if node_of(pod) == ctx.node and not _is_left_to_its_stop(ctx, pod)
-            ]
+            pods = of_resource(via, ctx.cluster, ctx.text("resource"), namespace)
+            if ctx.text("resource") not in ctx.meta.get(ALSO_STOPPED, "").split():  # else its next start does that
+                exclude_parked_pods(ctx, pods)
+            here = [pod for pod in pods if node_of(pod) == ctx.node and not _is_left_to_its_stop(ctx, pod)]
             for pod in here:
                 if LABEL_ROLE in labels_of(pod):
                     self._cut_off(ctx, pod)
@@ -311,6 +313,8 @@ class ServiceAgent(Agent):
             return ActionResult(Ocf.NOT_RUNNING, why)
         if (service := _service(ctx)) is None:
             return _gone(ctx)
+        if ctx.interval_ms:
+            admit_parked_pods(ctx, service, pod)
         if not leads_to(self._known_slices(ctx), service, pod if is_ours_to_lead(service) else None):
             self._lead_if_active(ctx, name)
         if wrong := _wrong_selector(ctx, service, labels_of(pod)):
@@ -392,7 +396,8 @@ def _create(ctx: ActionContext, **query: str) -> None:
 def _wrong_selector(ctx: ActionContext, service: Obj, labels: Mapping[str, str]) -> str:
     """Why the Service brings no clients to a pod of the resource with these labels; empty: it does."""
     selector = selector_for(ctx.cluster, ctx.text("resource"), reads=_serves_reads(ctx))
-    if (is_ours_to_lead(service) and not _serves_reads(ctx)) or selects(service, {**selector, **labels}):
+    own = selector if _serves_reads(ctx) else selector | {LABEL_SERVES: "yes"}
+    if (is_ours_to_lead(service) and not _serves_reads(ctx)) or selects(service, {**own, **labels}):
         return ""
     found = (service.get("spec") or {}).get("selector") or {}
     wanted = ", ".join(f"{k}: {v}" for k, v in selector.items())

@@ -10,17 +10,20 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
-from hamgr.adoption.workload import AdoptionError, Workload
+from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.status import some_of
 from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
+    ANNOTATION_GIVEN_BACK,
     ANNOTATION_REJECTED,
     CONFIG_MAP,
     FINALIZER,
     LABEL_CLUSTER,
     LABEL_INSTANCE,
     LABEL_RESOURCE,
+    LABEL_ROLE,
+    LABEL_SERVES,
     POD,
     PVC,
     STATEFUL_SET,
@@ -38,6 +41,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import is_ready
 from hamgr.kube.rights import Right, find_missing
+from hamgr.kube.services import set_flag
 from hamgr.kube.volumes import attached_pv, before_scaling
 from hamgr.kube.workloads import has_gate, is_adopted
 from hamgr.store.errors import StoreUnavailable
@@ -94,10 +98,10 @@ class Handover:
             return labels.get(LABEL_RESOURCE, "")
         return ""
 
-    def require_rights(self) -> None:
+    def require_rights(self, *more: Right) -> None:
         """Check the caller's rights for both directions, since a failed adoption is undone."""
         namespace = self.workload.namespace
-        rights = [Right("patch", self.workload.kind.plural, "apps", namespace)]
+        rights = [Right("patch", self.workload.kind.plural, "apps", namespace), *more]
         rights += [Right(verb, "replicasets", "apps", namespace) for verb in ("list", "delete")]
         core = (("patch", "services"), ("delete", "pods"), ("get", "persistentvolumeclaims"))
         rights += [Right(verb, resource, "", namespace) for verb, resource in core]
@@ -150,7 +154,8 @@ class Handover:
     def give_back(self) -> None:
         """Start the workload's own pod once hamgr's pods are gone."""
         self._await_hamgr_gone()
-        self._start_own_pod()
+        if self.workload.exists:
+            self._start_own_pod()
         self._remove_leftovers()
 
     def _await_hamgr_gone(self) -> None:
@@ -202,7 +207,42 @@ class Handover:
             time.sleep(_POLL_S)
 
     def read_claims(self) -> list[Obj]:
-        return [self.kube.get(PVC.path(claim, self.workload.namespace)) for claim in self.workload.claims]
+        """Those of a deleted workload may be gone too."""
+        found = []
+        for claim in self.workload.claims:
+            try:
+                found.append(self.kube.get(PVC.path(claim, self.workload.namespace)))
+            except NotFound:
+                if self.workload.exists:
+                    raise
+        return found
+
+    def mark_claims(self, *, given_back: bool) -> None:
+        """Set or remove the annotation that makes any leader drop the workload without stopping anything."""
+        value = str(self.workload) if given_back else None
+        for claim in self.read_claims():
+            if annotations_of(claim).get(ANNOTATION_GIVEN_BACK) != value:
+                body = {"metadata": {"annotations": {ANNOTATION_GIVEN_BACK: value}}}
+                self.kube.patch_merge(PVC.path(name_of(claim), namespace_of(claim)), body)
+
+    def check_release(self, patches: Iterable[Patch], *more: Right) -> None:
+        """Refuse if the caller lacks a right, or Kubernetes could not start the workload's pod."""
+        self.require_rights(*more)
+        for patch in patches:
+            patch.apply(self.kube, dryRun="All")
+        if not self.workload.exists:
+            return
+        self.workload.make_patch(lent=False).apply(self.kube, dryRun="All")
+        self.require_unreserved_claims()
+        if self.workload.spec.get("paused"):
+            raise AdoptionError(f"cannot release {self.workload}: its rollout is paused. Run `kubectl rollout resume`")
+        self.require_working_template()
+
+    def label_active_pod(self) -> None:
+        """An earlier version of hamgr has not given it the label that `lend_service` selects."""
+        for pod in self.list_hamgr_pods():
+            if LABEL_ROLE in labels_of(pod) and LABEL_SERVES not in labels_of(pod):
+                set_flag(self.kube, pod, LABEL_SERVES, allowed=True)
 
     def _delete(self, kind: Kind, objects: Iterable[Obj]) -> None:
         for obj in objects:

@@ -80,8 +80,19 @@ def add_group(
     return append_entry(text, "resources", group)
 
 
-def find_resources(file: ClusterFile, workload: Workload) -> list[Resource]:
-    """Return the workload's pod, disks and Services, with their groups. Raises AdoptionError."""
+def list_claims_in_file(file: ClusterFile, workload: Workload) -> list[str]:
+    """Return the claims that the workload's resource and the disks in its group name."""
+    application = find_application(file, workload)
+    parts = next((list(tree(top)) for top in file.to_cib().resources if application in list(tree(top))), [])
+    own = (p for p in parts if isinstance(p, Primitive) and (p == application or holds_disk(file.agents, p)))
+    return [held.claim for held in map(holdings_of, own) if held.claim]
+
+
+def find_resources(file: ClusterFile, workload: Workload, *, split_groups: bool = False) -> list[Resource]:
+    """Return the workload's pod, disks and Services, with their groups. Raises AdoptionError.
+
+    split_groups: of a group with other members, return the workload's own instead of refusing.
+    """
     if (application := find_application(file, workload)) is None:
         return []
     claims = {(workload.namespace, claim) for claim in workload.claims}
@@ -102,6 +113,9 @@ def find_resources(file: ClusterFile, workload: Workload) -> list[Resource]:
                 "of hamgr, dump its data, then remove it with `hamgr config edit`"
             )
         if others := [part.id for part in parts if not belongs(part)]:
+            if split_groups:
+                found += [part for part in parts if belongs(part)]
+                continue
             raise AdoptionError(
                 f"cannot release {workload}: group {top.id} also has {some_of(others)}. Take that out of the group "
                 "with `hamgr config edit`"

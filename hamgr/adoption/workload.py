@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -12,8 +12,8 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     DEPLOYMENT,
     LABEL_ROLE,
+    LABEL_SERVES,
     POD,
-    ROLE_ACTIVE,
     SERVICE,
     STATEFUL_SET,
     Kind,
@@ -56,14 +56,23 @@ class Patch(NamedTuple):
 class Workload:
     kind: Kind
     obj: Obj
+    exists: bool = True
+
+    @classmethod
+    def sketch(
+        cls, reference: str, namespace: str, claims: Iterable[str] = (), labels: Mapping[str, str] | None = None
+    ) -> Workload:
+        """Return a stand-in for a workload whose object is gone. labels: of its pods. Raises AdoptionError."""
+        kind, name = _parse_reference(reference)
+        volumes = [{"name": claim, "persistentVolumeClaim": {"claimName": claim}} for claim in claims]
+        template = {"metadata": {"labels": _strip_labels(labels or {})}, "spec": {"volumes": volumes}}
+        spec = {"selector": {}, "template": template}
+        return cls(kind, {"metadata": {"name": name, "namespace": namespace}, "spec": spec}, exists=False)
 
     @classmethod
     def read(cls, kube: Kube, reference: str, namespace: str) -> Workload:
         """Raises AdoptionError, KubeError."""
-        word, _, name = reference.partition("/")
-        kind = KINDS.get(word.lower().removesuffix(".apps"))
-        if kind is None or not re.fullmatch(r"[a-z0-9][a-z0-9.-]*", name):
-            raise AdoptionError(f"{reference!r} is not a workload: write deployment/NAME or statefulset/NAME")
+        kind, name = _parse_reference(reference)
         try:
             return cls(kind, kube.get(kind.path(name, namespace)))
         except NotFound as error:
@@ -117,7 +126,7 @@ class Workload:
 
         def leads_here(spec: Obj) -> bool:
             plain = _strip_labels(spec.get("selector") or {}).items()
-            is_ours = LABEL_ROLE in (spec.get("selector") or {})
+            is_ours = _is_lent(spec)
             is_alone = spec.get("clusterIP") != "None" and not any(plain <= labels_of(pod).items() for pod in others)
             return bool(plain) and plain <= self.pod_labels.items() and (is_ours or is_alone)
 
@@ -132,9 +141,9 @@ class Workload:
 
     def lend_service(self, service: Obj) -> Patch:
         """Return the patch after which hamgr's label alone decides which pod gets clients."""
-        body: Obj = {"spec": {"selector": {LABEL_ROLE: ROLE_ACTIVE}, _PUBLISH: True}}
+        body: Obj = {"spec": {"selector": {LABEL_ROLE: None, LABEL_SERVES: "yes"}, _PUBLISH: True}}
         if _HAD_PUBLISH not in annotations_of(service):
-            had = bool(service["spec"].get(_PUBLISH)) and LABEL_ROLE not in service["spec"]["selector"]
+            had = bool(service["spec"].get(_PUBLISH)) and not _is_lent(service["spec"])
             body["metadata"] = {"annotations": {_HAD_PUBLISH: str(had).lower()}}
         return Patch(SERVICE, name_of(service), self.namespace, body)
 
@@ -147,6 +156,18 @@ class Workload:
         spec = {"selector": dict.fromkeys(selector) | plain, _PUBLISH: had == "true" or None}
         body = {"metadata": {"annotations": {_HAD_PUBLISH: None}}, "spec": spec}
         return Patch(SERVICE, name_of(service), self.namespace, body)
+
+
+def _parse_reference(reference: str) -> tuple[Kind, str]:
+    word, _, name = reference.partition("/")
+    kind = KINDS.get(word.lower().removesuffix(".apps"))
+    if kind is None or not re.fullmatch(r"[a-z0-9][a-z0-9.-]*", name):
+        raise AdoptionError(f"{reference!r} is not a workload: write deployment/NAME or statefulset/NAME")
+    return kind, name
+
+
+def _is_lent(service_spec: Obj) -> bool:
+    return not {LABEL_ROLE, LABEL_SERVES}.isdisjoint(service_spec.get("selector") or {})
 
 
 def _strip_labels(selector: Mapping[str, str]) -> dict[str, str]:

@@ -101,6 +101,8 @@ class Adoption:
             f"{changes}\n\n{render_patches(self._patches)}\n\n"
             f"Expected downtime: one restart. The pod gets up to {grace_s} s to stop, then its disk is detached and "
             "attached again, and the application starts.\n"
+            "While hamgr is down, a deleted pod is replaced only once, and only if it has a parked pod. After that, "
+            "`hamgr release` brings the workload back.\n"
         )
 
     def run(self) -> None:
@@ -108,6 +110,8 @@ class Adoption:
         handover, is_written = self._handover, False
         try:
             handover.stop_own_pod()
+            handover.mark_claims(given_back=False)
+            handover.label_active_pod()
             for patch in self._service_patches:  # only now: a terminating pod may serve until its end
                 patch.apply(handover.kube)
             if self._restarts:

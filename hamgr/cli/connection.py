@@ -104,6 +104,15 @@ def open_kube(target: Target) -> Kube:
     return Kube(target.kubernetes or KubeConfig(_path(section, "kubeconfig", base), _text(section, "context") or ""))
 
 
+def knows_etcd(target: Target) -> bool:
+    return bool(target.open or target.endpoints or target.config or DEFAULT_CONFIG.exists())
+
+
+def find_cluster_name(target: Target) -> str:
+    """Return the cluster's name as far as it is known without etcd, or an empty string. Raises CommandError."""
+    return target.cluster or ("" if target.open else _text(_settings(target)[0], "cluster") or "")
+
+
 def find_own_namespace(target: Target) -> str:
     """Return the namespace in which hamgr keeps its own objects. Raises CommandError."""
     named = target.namespace or _text(_mapping(_settings(target)[0], "kubernetes"), "namespace")

@@ -39,9 +39,15 @@ def handover_options(function: F) -> F:
 
 @contextmanager
 def connect(where: Target) -> Iterator[tuple[Store, Kube]]:
+    with connect_to_kubernetes(where) as kube, closing(open_store(where)) as store:
+        yield store, kube
+
+
+@contextmanager
+def connect_to_kubernetes(where: Target) -> Iterator[Kube]:
     try:
-        with open_as_user(where) as kube, closing(open_store(where)) as store:
-            yield store, kube
+        with open_as_user(where) as kube:
+            yield kube
     except AdoptionError as error:
         raise CommandError(str(error)) from None
 

@@ -61,7 +61,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         return Store(tunnel.store_config) if tunnel else read_published(config, namespace, cluster)
 
     with ExitStack() as stack:
-        return _run(rest, Target(open=open_store, kubernetes=config, namespace=namespace))
+        return _run(rest, Target(cluster=cluster, open=open_store, kubernetes=config, namespace=namespace))
 
 
 def _run(arguments: list[str], about: Target | None) -> int:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import click
 
 from hamgr.adoption.handover import Handover
-from hamgr.adoption.resources import find_resources
+from hamgr.adoption.offline import OfflineRelease, find_lent_workloads, list_running, sketch_from_pods
+from hamgr.adoption.resources import find_application, find_resources, list_claims_in_file
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, Diagnose
@@ -16,26 +19,35 @@ from hamgr.api.status import some_of
 from hamgr.cib import history
 from hamgr.cib.model import Primitive
 from hamgr.cli.change import Change, check_file, difference
-from hamgr.cli.connection import target
-from hamgr.cli.handover import connect, handover_options, read_configuration, render_patches
+from hamgr.cli.connection import Target, find_cluster_name, knows_etcd, open_store, target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.handover import connect_to_kubernetes, handover_options, read_configuration, render_patches
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.live import read_live
 from hamgr.cli.name_check import published
+from hamgr.cli.published import PublishedStore
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.homes import HOMES
 from hamgr.cluster.pod_specs import Source, source_of
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.entries import remove_entries
 from hamgr.kube.connection import find_namespace
-from hamgr.kube.errors import NotFound
+from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     SERVICE,
+    home_of,
+    is_terminating,
     name_of,
+    namespace_of,
 )
 from hamgr.kube.workloads import is_adopted
 from hamgr.store import revisions
+from hamgr.store.errors import StoreUnavailable
 from hamgr.store.store import Store
+
+_ELECTION_S = 10.0
 
 
 class Release:
@@ -53,25 +65,18 @@ class Release:
         if not resources and is_adopted(workload.obj):
             named = set(map(name_of, workload.find_services(kube)))
         services = (one for one in kube.list(SERVICE.collection(workload.namespace)).items if name_of(one) in named)
-        self._patches = list(filter(None, map(workload.restore_service, services)))
+        self.patches = list(filter(None, map(workload.restore_service, services)))
 
     def describe(self) -> str:
-        patches = render_patches([*self._patches, self._handover.workload.make_patch(lent=False)])
-        return f"{difference(self._before, self._after, 'cluster file', 'after the release')}\n\n{patches}\n"
+        return difference(self._before, self._after, "cluster file", "after the release")
 
     def check(self) -> None:
         """Refuse if hamgr would not stop its pod, or Kubernetes could not start the workload's."""
         handover, workload = self._handover, self._handover.workload
-        handover.require_rights()
-        handover.require_unreserved_claims()
-        for patch in (*self._patches, workload.make_patch(lent=False)):
-            patch.apply(handover.kube, dryRun="All")
-        if workload.spec.get("paused"):
-            raise AdoptionError(f"cannot release {workload}: its rollout is paused. Run `kubectl rollout resume`")
+        handover.check_release(self.patches)
         if not self.ids:
             return
         require_ours(self._store)
-        handover.require_working_template()
         diagnosis = ask_through(self._store, Diagnose(), handover.timeout_s)
         own = [leaf for leaf in published(self._store).leaves() if leaf.id in self.ids]
         if held := [leaf.id for leaf in own if leaf.maintenance or not leaf.managed]:
@@ -79,14 +84,14 @@ class Release:
                 f"cannot release {workload}: hamgr may not stop {some_of(held)}. Run `hamgr manage` or "
                 "`hamgr maintenance off` first"
             )
-        running = {leaf.id for leaf in own if leaf.nodes}
+        running = {leaf.id for leaf in own if leaf.nodes and workload.exists}
         for finding in diagnosis.findings:
             if finding.code == "start-impossible" and finding.resource in running:
                 raise AdoptionError(f"cannot release {workload} while it serves: {finding.text}")
 
     def run(self) -> None:
         handover = self._handover
-        for patch in self._patches:  # first, because only the cluster file may name these Services
+        for patch in self.patches:  # first, because only the cluster file may name these Services
             patch.apply(handover.kube)
         if self.ids:
             origin = f"release {handover.workload} -n {handover.workload.namespace}"
@@ -122,40 +127,152 @@ def _list_lenders(store: Store, kube: Kube) -> list[Source]:
             with suppress(NotFound):
                 if is_adopted(Workload.read(kube, found[1], found[2]).obj):
                     sources.add((found[2], found[1]))
+    with suppress(Forbidden):  # etcd may have lost its records of others
+        sources |= {
+            (one.namespace, str(one))
+            for one in find_lent_workloads(kube, "", store.config.cluster)
+            if is_adopted(one.obj)
+        }
     return sorted(sources)
+
+
+@contextmanager
+def _reach_leader(where: Target, *, offline: bool) -> Iterator[Store | None]:
+    """Yield the store if hamgr has a leader, and otherwise None."""
+    with ExitStack() as stack:
+        store, why = None, "no etcd endpoint is known"
+        if not offline and knows_etcd(where):
+            try:
+                store = stack.enter_context(closing(open_store(where)))
+                why = _await_leader(store)
+            except StoreUnavailable as error:
+                why = str(error)
+            except CommandError as error:
+                if where.open is None or error.code == Exit.USAGE:
+                    raise
+                why = str(error)
+        if why and not offline:
+            click.echo(f"Cannot reach hamgr ({why}). Releasing through Kubernetes alone.", err=True)
+        yield None if why else store
+
+
+def _await_leader(store: Store) -> str:
+    """Return why no leader can be asked, or an empty string. Raises StoreUnavailable."""
+    if isinstance(store, PublishedStore):
+        return "no hamgrd pod relays to etcd"
+    deadline = time.monotonic() + _ELECTION_S
+    while store.get("leader") is None:
+        if time.monotonic() > deadline:
+            return "there is no leader"
+        time.sleep(0.2)
+    return ""
+
+
+def _read_workload(store: Store | None, kube: Kube, namespace: str, reference: str) -> Workload:
+    """Return the workload, or a sketch of a deleted one that hamgr still runs."""
+    try:
+        return Workload.read(kube, reference, namespace)
+    except NotFound:
+        gone = Workload.sketch(reference, namespace)
+        file = None if store is None else read_configuration(store)[2]
+        if file is not None and (application := find_application(file, gone)):
+            named = Workload.sketch(reference, namespace, list_claims_in_file(file, gone))
+            return sketch_from_pods(kube, named, application.id)
+        if (gone := sketch_from_pods(kube, gone)).claims:
+            return gone
+        raise
+
+
+def _plan(store: Store | None, handover: Handover) -> Release | OfflineRelease:
+    """The leader stops what it has on record. Anything else is done through Kubernetes."""
+    if store is None:
+        return OfflineRelease(handover)
+    planned, homes = Release(store, handover), store.get(HOMES)
+    recorded = [] if homes is None else homes.value
+    pods = handover.list_hamgr_pods()
+    is_on_record = all(list(home_of(pod)) in recorded for pod in pods) and revisions.current(store) is not None
+    return planned if planned.ids or is_on_record else OfflineRelease(handover)
+
+
+def _describe(planned: Release | OfflineRelease, handover: Handover) -> str:
+    workload = handover.workload
+    parts = [planned.describe()] if isinstance(planned, Release) else []
+    parts.append(render_patches([*planned.patches, *([workload.make_patch(lent=False)] if workload.exists else [])]))
+    if not workload.exists:
+        parts.append(f"{workload} was deleted, so nothing takes over: its application stops for good.")
+        if doomed := [name_of(claim) for claim in handover.read_claims() if is_terminating(claim)]:
+            parts.append(f"Claim {some_of(doomed)} was deleted too. Its data goes unless the reclaim policy is Retain.")
+    return "\n\n".join(filter(None, parts)) + "\n"
+
+
+def _is_managed(planned: Release | OfflineRelease, handover: Handover) -> bool:
+    workload = handover.workload
+    is_lent = is_adopted(workload.obj) or workload.spec.get("replicas") == 0
+    return bool((isinstance(planned, Release) and planned.ids) or is_lent or handover.list_hamgr_pods())
+
+
+def _run(store: Store | None, handover: Handover) -> None:
+    lent = handover.workload
+    try:
+        _plan(store, handover).run()
+    except BaseException:
+        click.echo(f"The release is incomplete: run `hamgr release {lent} -n {lent.namespace}`.", err=True)
+        raise
+    click.echo(f"{lent} runs without hamgr." if lent.exists else f"hamgr no longer runs the deleted {lent}.")
+
+
+def _require_nothing_left(kube: Kube, namespace: str, cluster: str) -> None:
+    if left := [f"{namespace_of(pod)}/{name_of(pod)}" for pod in list_running(kube, namespace, cluster)]:
+        raise AdoptionError(
+            f"pod {some_of(left)} has no Deployment or StatefulSet to take over, and keeps running. If its workload "
+            "was deleted, release that by name"
+        )
 
 
 @click.command()
 @click.argument("workload", required=False, metavar="[KIND/NAME]")
 @click.option("--all", "everything", is_flag=True, help="Release every workload, as before uninstalling hamgr.")
+@click.option("--offline", is_flag=True, help="Use only Kubernetes.  [default: when hamgr has no reachable leader]")
 @handover_options
 @click.pass_context
 def release(
-    ctx: click.Context, /, *, workload: str, everything: bool, namespace: str, yes: bool, dry_run: bool, timeout: float
+    ctx: click.Context,
+    /,
+    *,
+    workload: str,
+    everything: bool,
+    namespace: str,
+    yes: bool,
+    dry_run: bool,
+    timeout: float,
+    offline: bool = False,
 ) -> int:
     """Give a Deployment or StatefulSet back to Kubernetes, with its data and its Services. It restarts once."""
     if bool(workload) == everything:
         ctx.fail("name one workload, such as deployment/mariadb, or give --all")
-    with connect(target(ctx)) as (store, kube):
-        sources = _list_lenders(store, kube) if everything else [(namespace or find_namespace(kube.config), workload)]
-        handovers = [Handover(kube, Workload.read(kube, name, where), click.echo, timeout) for where, name in sources]
+    where = target(ctx)
+    with connect_to_kubernetes(where) as kube, _reach_leader(where, offline=offline) as store:
+        if everything and store is None:
+            workloads = list(find_lent_workloads(kube, namespace, find_cluster_name(where)))
+        else:
+            named = [(namespace or find_namespace(kube.config), workload)]
+            sources = _list_lenders(store, kube) if everything and store else named
+            workloads = [_read_workload(store, kube, *source) for source in sources]
+        handovers = [Handover(kube, one, click.echo, timeout) for one in workloads]
         for handover in handovers:
-            planned, lent = Release(store, handover), handover.workload
-            if not (planned.ids or is_adopted(lent.obj) or lent.spec.get("replicas") == 0):
-                click.echo(f"{lent} is not managed by hamgr.")
+            if not _is_managed(planned := _plan(store, handover), handover):
+                click.echo(f"{handover.workload} is not managed by hamgr.")
                 return Exit.OK
-            click.echo(planned.describe())
+            click.echo(_describe(planned, handover))
             if not dry_run:
                 planned.check()
-        if dry_run or not handovers:
+        if dry_run:
             return Exit.OK
-        confirm(f"Restart {some_of([name for _, name in sources])} without hamgr's protection?", yes)
+        if handovers:
+            verb = "Restart" if all(one.exists for one in workloads) else "Stop or restart"
+            confirm(f"{verb} {some_of(list(map(str, workloads)))} without hamgr's protection?", yes)
         for handover in handovers:
-            try:
-                Release(store, handover).run()
-            except BaseException:
-                lent = handover.workload
-                click.echo(f"The release is incomplete: run `hamgr release {lent} -n {lent.namespace}`.", err=True)
-                raise
-            click.echo(f"{handover.workload} runs without hamgr.")
+            _run(store, handover)
+        if everything and store is None:
+            _require_nothing_left(kube, namespace, find_cluster_name(where))
     return Exit.OK

@@ -26,14 +26,19 @@ def append_entry(text: str, key: str, entry: Mapping[str, object]) -> str:
 
 
 def remove_entries(text: str, ids: Collection[str]) -> str:
-    """Return the text without these top-level resources and the constraints that name one of them."""
+    """Return the text without these resources or members of groups, and the constraints that name one of them."""
     root, dropped = _compose(text), set[int]()
     for key, found in list(root.value):
         if key.value not in ("resources", "constraints") or not isinstance(found, yaml.SequenceNode):
             continue
         for entry in [entry for entry in found.value if _mentions(entry, ids)]:
-            dropped.update(range(entry.start_mark.line, _find_last_line(entry) + 1))
-            found.value.remove(entry)
+            members = _find_list(entry, "members") if key.value == "resources" else None
+            named = [] if members is None else [member for member in members.value if _mentions(member, ids)]
+            is_part = any(name.value == "group" and value.value not in ids for name, value in entry.value)
+            parent, removed = (members, named) if members and is_part and named != members.value else (found, [entry])
+            for each in removed:
+                dropped.update(range(each.start_mark.line, _find_last_line(each) + 1))
+                parent.value.remove(each)
         if not found.value:
             dropped.add(key.start_mark.line)
             root.value.remove((key, found))

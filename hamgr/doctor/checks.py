@@ -21,6 +21,7 @@ from hamgr.fencer.levels import volume as volume_level
 from hamgr.kube.objects import (
     LABEL_READS,
     LABEL_ROLE,
+    LABEL_SERVES,
     ROLE_ACTIVE,
     SERVICE,
     Obj,
@@ -144,7 +145,7 @@ def _list_services(facts: Facts) -> Iterator[tuple[Primitive, Obj]]:
 def check_selectors(facts: Facts) -> Iterator[Finding]:
     for primitive, service in _list_services(facts):
         selector, name, namespace = service["spec"].get("selector"), name_of(service), namespace_of(service)
-        if selector and not selector.keys() & {LABEL_ROLE, LABEL_READS}:
+        if selector and not selector.keys() & {LABEL_ROLE, LABEL_SERVES, LABEL_READS}:
             patch = json.dumps({"spec": {"selector": {LABEL_ROLE: ROLE_ACTIVE}}})
             text = (
                 f"Service {namespace}/{name} does not select {LABEL_ROLE}, so hamgr cannot cut off its clients. Run "

@@ -15,6 +15,7 @@ from hamgr.kube.objects import (
     LABEL_READS,
     LABEL_RESOURCE,
     LABEL_ROLE,
+    LABEL_SERVES,
     POD,
     ROLE_ACTIVE,
     SERVICE,
@@ -85,13 +86,18 @@ def deactivate(kube: Kube, pod: str, namespace: str, uid: str, revision: str) ->
 
 
 def _set_role(kube: Kube, path: str, uid: str, revision: str, role: str | None) -> Obj:
-    metadata = {"uid": uid, "resourceVersion": revision, "labels": {LABEL_ROLE: role}}
+    metadata = {"uid": uid, "resourceVersion": revision, "labels": {LABEL_ROLE: role, LABEL_SERVES: role and "yes"}}
     return kube.patch_merge(path, {"metadata": metadata})
 
 
 def set_reads(kube: Kube, pod: Obj, *, allowed: bool) -> None:
     """Let clients read from a pod, as it was read, or not any more. Raises as `activate`."""
-    labels = {LABEL_READS: "yes" if allowed else None}
+    set_flag(kube, pod, LABEL_READS, allowed=allowed)
+
+
+def set_flag(kube: Kube, pod: Obj, label: str, *, allowed: bool) -> None:
+    """Set a label to `yes`, or remove it. Raises as `activate`."""
+    labels = {label: "yes" if allowed else None}
     metadata = {"uid": uid_of(pod), "resourceVersion": revision_of(pod), "labels": labels}
     kube.patch_merge(POD.path(name_of(pod), namespace_of(pod)), {"metadata": metadata})
 

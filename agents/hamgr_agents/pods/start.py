@@ -15,6 +15,7 @@ from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
     ANNOTATION_LENT,
     ANNOTATION_PARKED,
+    LABEL_SERVES,
     NODE,
     POD,
     PV,
@@ -24,6 +25,7 @@ from hamgr.kube.objects import (
     Obj,
     annotations_of,
     is_terminating,
+    labels_of,
     name_of,
     namespace_of,
     revision_of,
@@ -38,6 +40,7 @@ from hamgr.kube.pods import (
     is_ours,
     is_over,
     is_parked,
+    is_ready,
     is_stopped,
     is_unbound,
     judge_pod,
@@ -316,12 +319,12 @@ class PodStart(PodBase):
 
         Its kubelet reports on it just then, as a rule: that is no reason to list all pods again."""
         try:
-            _annotate(ctx, pod, ANNOTATION_PARKED, None)
+            _take_over(ctx, pod)
         except Conflict:
             fresh = find(access(ctx).kube, name_of(pod), ctx.text("namespace"))
             if fresh is None or fresh["metadata"] | _ANY_REVISION != pod["metadata"] | _ANY_REVISION or ctx.over():
                 raise
-            _annotate(ctx, fresh, ANNOTATION_PARKED, None)
+            _take_over(ctx, fresh)
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
         """Whether a start ends when the application answers, though the pod's readiness probe has not said so yet."""
@@ -473,9 +476,15 @@ def _describe_rival(pod: Obj, rival: Rival) -> str:
     return f"pod {name_of(pod)} cannot start while another pod uses its disk: {rival.with_advice}"
 
 
-def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None) -> None:
+def _take_over(ctx: ActionContext, parked: Obj) -> None:
+    """A pod that is still starting gets no clients until its Service's agent admits them."""
+    is_early = LABEL_SERVES in labels_of(parked) and not is_ready(parked)
+    _annotate(ctx, parked, ANNOTATION_PARKED, None, **({"labels": {LABEL_SERVES: None}} if is_early else {}))
+
+
+def _annotate(ctx: ActionContext, pod: Obj, name: str, value: str | None, **more: Obj) -> None:
     """None takes it off. Raises Conflict when the pod has changed since it was read."""
-    metadata = {"uid": uid_of(pod), "resourceVersion": revision_of(pod), "annotations": {name: value}}
+    metadata = {"uid": uid_of(pod), "resourceVersion": revision_of(pod), "annotations": {name: value}, **more}
     access(ctx).kube.patch_merge(POD.path(name_of(pod), ctx.text("namespace")), {"metadata": metadata})
 
 

@@ -98,7 +98,8 @@ def missing_workloads(lenders: Mapping[str, Source], missing: Collection[Source]
         if source in missing:
             text = (
                 f"{source[1]} in namespace {source[0]}, whose template {resource} uses, does not exist: {resource} "
-                "can neither start nor fail over until it is applied"
+                "can neither start nor fail over until it is applied. To stop it for good: "
+                f"`hamgr release {source[1]} -n {source[0]}`"
             )
             yield Finding("missing-workload", text, resource=resource)
 
