@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: The hamgrd at {{ $labels.instance }} does not see etcd or the API server
           description: It can neither lead nor fence. Check the network, etcd and the API server.
+      - alert: HamgrEtcdMemberDown
+        expr: hamgr_findings{code="etcd-member-down"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A member of the etcd of the hamgr cluster {{ $labels.job }} is down
+          description: The loss of another may end the quorum, and with it all failovers. `hamgr status` names the member.
       - alert: HamgrEtcdSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(hamgr_etcd_request_duration_seconds_bucket[5m]))) > 0.5
         for: 10m

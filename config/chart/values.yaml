@@ -14,16 +14,22 @@ image:
   tag: ""            # default: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: []
+  # In a cluster with several CPU architectures, those of the image, such as [amd64].
+  architectures: []
 
 etcd:
   # With `members` 3 the chart runs an etcd of its own, with mutual TLS. With 0 it uses the one at `endpoints`.
   members: 3
-  # etcd's image, 3.5.11 or newer, with `etcd` and `etcdctl` on its path.
-  image: quay.io/coreos/etcd:v3.6.5
+  # etcd's image, 3.5.28, 3.6.9 or newer, with `etcd` and `etcdctl` on its path.
+  image: quay.io/coreos/etcd:v3.6.14
   # The probes' paths on the metrics port. An etcd older than 3.5.11 needs /metrics and /health.
   livenessPath: /livez
   readinessPath: /readyz
-  # Each member's disk. Where nodes get replaced, use network disks: a member cannot rejoin without its data.
+  # hamgr replaces a member that stays down this long, and deletes its claim (docs/etcd.md). "": never.
+  replaceAfter: 5min
+  # Allow an upgrade to restart etcd while a member is down, which interrupts its quorum.
+  upgradeWhileDegraded: false
+  # Each member's disk.
   storageClass: ""
   # Some clouds have no smaller disks. An upgrade keeps the size that was installed.
   size: 20Gi
@@ -46,7 +52,7 @@ lookAtDisks: true
 # For nodes that are containers with a boot id of their own (LXC, systemd-nspawn): mounts the node's boot id file. hamgrd reports when it needs this.
 nodeBootId: false
 
-# Where hamgrd runs: by default on every node that has a kubelet, whatever its taints. In a large cluster choose those of
+# Where hamgrd runs: by default on every Linux node that is not virtual, whatever its taints. In a large cluster choose those of
 # the cluster file, and at least three: each hamgrd watches the whole cluster, and sends heartbeats to all others.
 nodeSelector: {}
 tolerations:
@@ -72,3 +78,7 @@ admissionPolicies: false
 
 # Permissions for `snapshot_class` of the agent `volume`, in `namespaces`: create and delete VolumeSnapshots, and create claims.
 snapshots: false
+
+# The right to delete pods in kube-system, with which hamgr replaces a CSI attacher that died with a node.
+# Set it if the attacher has one replica; `kubectl hamgr doctor` says so.
+replaceAttacher: false

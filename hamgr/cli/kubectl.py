@@ -25,9 +25,11 @@ NAMESPACE = "hamgr-system"
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
 _OPTIONS |= {"--cluster": "cluster", "--hamgr-namespace": "namespace"}
 _ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release")
+_COUNTING = ("events", "fence")  # their own -n takes a number
 _HELP = """\
 Options of the plugin, allowed anywhere: --context, --kubeconfig, --cluster (if there are several) and --hamgr-namespace
 (default: hamgr-system). -n/--namespace means the workload's namespace for adopt and release, and otherwise hamgr's.
+For events and fence history, -n NUMBER is the number of entries.
 """
 
 
@@ -87,6 +89,10 @@ def parted(arguments: list[str]) -> tuple[dict[str, str], list[str]]:
             raise ValueError(f"{name} needs a value")
     if rest and rest[0] in _ABOUT_WORKLOADS:
         rest += [f"--namespace={options.pop(name)}" for name in ("-n", "--namespace") if name in options]
+    if rest and rest[0] in _COUNTING and options.get("-n", "").isdecimal():
+        rest += ["-n", options.pop("-n")]
+    if rest[:1] == ["import"] and "--cluster" in options:
+        rest += ["--cluster", options.pop("--cluster")]
     return {_OPTIONS[name]: value for name, value in options.items()}, rest
 
 

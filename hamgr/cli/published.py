@@ -32,7 +32,9 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
         return PublishedStore(labels_of(found).get(LABEL_CLUSTER, cluster), unpack(found["binaryData"][FIELD]))
     except BadConfiguration as error:
         raise CommandError(" ".join(error.message.split()), Exit.CONFIG) from None
-    except (Unauthorized, Forbidden) as error:
+    except Unauthorized as error:
+        raise CommandError(error.message, Exit.NO_PERMISSION) from None
+    except Forbidden as error:
         text = f"{error.message}. You need permission to get and list configmaps in {namespace}"
         raise CommandError(text, Exit.NO_PERMISSION) from None
     except KubeError as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import select
 import socket
@@ -11,10 +12,11 @@ import threading
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
+from pathlib import Path
 
 from hamgr.api.exits import Exit
 from hamgr.cli.exits import CommandError
-from hamgr.kube.connection import KubeConfig
+from hamgr.kube.connection import KubeConfig, write_credentials
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -45,12 +47,17 @@ class Tunnel:
     """A private Unix socket. Each connection to it gets its own `hamgr relay`. Raises CommandError."""
 
     def __init__(self, config: KubeConfig, namespace: str, pods: Sequence[str], cluster: str) -> None:
-        options = {"kubeconfig": config.kubeconfig, "context": config.context, "namespace": namespace}
+        options = {"context": config.context, "namespace": namespace}
         self._kubectl = ["kubectl", *(f"--{name}={value}" for name, value in options.items() if value)]
         self._pods, self._cluster = pods, cluster
         self._processes: list[subprocess.Popen[bytes]] = []
-        first = self._open_relay()
+        self._env = os.environ | ({"KUBECONFIG": str(config.kubeconfig.expanduser())} if config.kubeconfig else {})
         self._directory = tempfile.TemporaryDirectory(prefix="hamgr-")
+        try:
+            first = self._open_first_relay(config)
+        except BaseException:
+            self._directory.cleanup()
+            raise
         path = f"{self._directory.name}/etcd"
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(path)
@@ -78,6 +85,17 @@ class Tunnel:
                     continue
                 for ends in ((client, far), (far, client)):
                     threading.Thread(target=_copy, args=ends, daemon=True).start()
+
+    def _open_first_relay(self, config: KubeConfig) -> socket.socket:
+        """kubectl's input is the tunnel, so a credential plugin that prompts has to run here instead."""
+        try:
+            return self._open_relay()
+        except CommandError as error:
+            if "getting credentials" not in str(error):
+                raise
+        with suppress(KubeError):
+            self._env["KUBECONFIG"] = write_credentials(config, Path(self._directory.name, "credentials"))
+        return self._open_relay()
 
     def _open_relay(self) -> socket.socket:
         """Try one pod after another, and keep the first that answers."""
@@ -109,7 +127,12 @@ class Tunnel:
         with far:
             try:  # in its own session: after Ctrl-C, a command still needs etcd to undo its work
                 process = subprocess.Popen(
-                    command, stdin=far.fileno(), stdout=far.fileno(), stderr=subprocess.PIPE, start_new_session=True
+                    command,
+                    stdin=far.fileno(),
+                    stdout=far.fileno(),
+                    stderr=subprocess.PIPE,
+                    start_new_session=True,
+                    env=self._env,
                 )
             except OSError as error:
                 near.close()

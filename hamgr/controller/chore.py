@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from abc import ABC, abstractmethod
+from collections import deque
 
 import structlog
 
@@ -22,6 +23,7 @@ class Chore(ABC):
     def __init__(self) -> None:
         self.findings: tuple[Finding, ...] = ()
         self.notices: tuple[Finding, ...] = ()
+        self.news: deque[tuple[str, str]] = deque()  # code and text of warnings that the session records as events
         self._closed = threading.Event()
 
     @abstractmethod

@@ -7,6 +7,7 @@ never loaded: it costs a second and 60 MB.
 
 from __future__ import annotations
 
+import json
 import os
 import socket
 import threading
@@ -17,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from hamgr.kube.errors import BadConfiguration, Unavailable
+from hamgr.kube.errors import BadConfiguration, Unauthorized, Unavailable
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _RELOAD_S = 10.0
@@ -54,7 +55,7 @@ def socket_options() -> list[tuple[int, int, int]]:
 class Connection:
     """A connection pool and the headers that authenticate us; safe to share between threads.
 
-    Raises BadConfiguration.
+    Raises BadConfiguration, Unauthorized.
     """
 
     def __init__(self, config: KubeConfig) -> None:
@@ -161,7 +162,7 @@ def _load(config: KubeConfig) -> tuple[Any, Any]:
     source = _source(config)
     try:
         _fill(settings, source, config.context)
-    except BadConfiguration:
+    except (BadConfiguration, Unauthorized):
         raise
     except Exception as error:  # the loaders raise whatever a wrong file provokes: YAML, OS, key and type errors
         why = _fault_in(source, config.context) or error
@@ -177,13 +178,36 @@ def _load(config: KubeConfig) -> tuple[Any, Any]:
 
 def find_namespace(config: KubeConfig) -> str:
     """Return the namespace that kubectl would use. The kubeconfig must have been loaded successfully before."""
-    from kubernetes.config.kube_config import KubeConfigMerger
-
     if (source := _source(config)) is None:
         return "default"
-    merged = KubeConfigMerger(str(source)).config  # type: ignore[no-untyped-call]
-    context = merged["contexts"].get_with_name(config.context or merged["current-context"])
-    return str(context["context"].safe_get("namespace") or "default")
+    return str(_merge(source, config.context)[1]["context"].safe_get("namespace") or "default")
+
+
+def write_credentials(config: KubeConfig, file: Path) -> str:
+    """Log in, and return a $KUBECONFIG with which kubectl need not run the credential plugin. Raises KubeError.
+
+    file: gets the credentials, so its directory must be private.
+    """
+    if (source := _source(config)) is None:
+        return ""
+    settings, rest = _load(config)
+    rest.close()
+    tokens = (value.removeprefix("Bearer ") for value in settings.api_key.values())
+    user = {"token": next(tokens, None), "client-certificate": settings.cert_file, "client-key": settings.key_file}
+    name = _merge(source, config.context)[1]["context"].safe_get("user")
+    file.write_text(json.dumps({"apiVersion": "v1", "kind": "Config", "users": [{"name": name, "user": user}]}))
+    return f"{file}{os.pathsep}{source}"
+
+
+def _merge(source: Path, context: str) -> tuple[Any, Any]:
+    """Return the merged files and the context. As in kubectl, the first current context wins, not the client's last."""
+    from kubernetes.config.kube_config import KubeConfigMerger
+
+    merger = KubeConfigMerger(str(source))  # type: ignore[no-untyped-call]
+    if merger.config is None:
+        raise ValueError("none of its files exists")
+    current = filter(None, (file.get("current-context") for file in merger.config_files.values()))
+    return merger.config, merger.config["contexts"].get_with_name(context or next(current, ""))
 
 
 def _source(config: KubeConfig) -> Path | None:
@@ -208,9 +232,15 @@ def _fill(settings: Any, source: Path | None, context: str) -> None:
         raise BadConfiguration(
             0, "BadConfiguration", f"kubeconfig {source} does not exist; set $KUBECONFIG or kubernetes.kubeconfig"
         )
+    merged, chosen = _merge(source, context)
     load_kube_config(  # type: ignore[no-untyped-call]
-        str(source), context=context or None, client_configuration=settings, persist_config=False
+        str(source), context=chosen["name"], client_configuration=settings, persist_config=False
     )
+    user = merged["users"].get_with_name(chosen["context"].safe_get("user"), safe=True)
+    plugin = user and (user.safe_get("user") or {}).get("exec")
+    if plugin and not (settings.api_key or settings.cert_file):  # the client only logs that, and goes on anonymously
+        text = f"the kubeconfig's credential plugin {plugin.get('command')} failed: log in to your cluster again"
+        raise Unauthorized(401, "Unauthorized", text)
 
 
 def _fault_in(source: Path | None, context: str) -> str:

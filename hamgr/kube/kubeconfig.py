@@ -68,14 +68,14 @@ def _misshapen_entry(entry: Any, where: str, key: str) -> Iterator[str]:
 
 
 def _dangling(documents: Sequence[dict[str, Any]], context: str) -> str:
-    """A name that leads nowhere. As the client merges files: the first entry of a name counts, and the last current."""
+    """A name that leads nowhere. As kubectl merges files, the first entry and the first current context count."""
 
     def named(section: str) -> dict[str, Any]:
         entries = [entry for document in documents for entry in document.get(section) or ()]
         return {str(entry["name"]): entry[_SECTIONS[section]] for entry in reversed(entries)}
 
     contexts, clusters = named("contexts"), named("clusters")
-    chosen = context or next((d["current-context"] for d in reversed(documents) if "current-context" in d), "")
+    chosen = context or next((d["current-context"] for d in documents if d.get("current-context")), "")
     known = ", ".join(sorted(contexts)) or "none"
     if not chosen:
         return f"it names no `current-context` (its contexts: {known})"

@@ -31,6 +31,7 @@ import grpc
 import grpc.aio
 
 from hamgr.clock import boottime
+from hamgr.store.cluster_names import REFRESH_S, find_target
 from hamgr.store.config import Address, StoreConfig
 from hamgr.store.diagnose import explain_silence
 from hamgr.store.errors import (
@@ -61,6 +62,7 @@ CHANNEL_OPTIONS = (
 AVOID_FAILED_S = 2.0
 PAUSE_S = 0.05
 _PEM_AGAIN_S = 1.0
+_LOOK_UP_AGAIN_S = 1.0  # the name of a member that has failed: a restarted pod has a new address
 END_S = 1.0
 """How long the end of a thread that talks to etcd is waited for: a process that exits while one does may hang."""
 _TRANSIENT = (
@@ -75,14 +77,16 @@ class Endpoint(etcd3.Endpoint):  # type: ignore[misc]
     """A member's channel that remembers failures by the monotonic clock: the library's wall clock can jump back."""
 
     def __init__(self, address: Address, credentials: Any, avoid_s: float) -> None:
+        self.address, self.target = address, find_target(address)
         super().__init__(
-            address.netloc.rpartition(":")[0],
+            self.target.rpartition(":")[0],
             address.path or address.port,
             secure=address.tls,
             creds=credentials,
             time_retry=avoid_s,
-            opts=CHANNEL_OPTIONS,
+            opts=_list_options(address, self.target),
         )
+        self.netloc = address.netloc  # the library's key for a member; a remembered address may be another's by now
         self.forgive()
 
     def fail(self) -> None:
@@ -147,6 +151,7 @@ class Connection:
         deadline = self._clock() + (self.config.request_timeout_s if budget_s is None else budget_s)
         renewed_token = False
         while True:
+            self._take_new_addresses()
             sent = self._clock()
             try:
                 result = self._attempt(operation, min(self.config.attempt_timeout_s, deadline - sent))
@@ -178,7 +183,17 @@ class Connection:
         self._take_renewed_certificates()
         address = self.config.addresses[index % len(self._endpoints)]
         request = _watch_request(prefix, revision)
-        stream = Stream(partial(_follow, address, self._credentials, request, self._metadata(), tell))
+        stream = Stream(
+            partial(
+                _follow,
+                address,
+                find_target(address, _LOOK_UP_AGAIN_S),
+                self._credentials,
+                request,
+                self._metadata(),
+                tell,
+            )
+        )
 
         def end() -> None:
             self._streams.discard(end)
@@ -221,7 +236,7 @@ class Connection:
             if self._closed:
                 raise StoreClosed() from None
             if not self._is_present(client):
-                raise _Transient("its channel was closed for new certificates") from error
+                raise _Transient("its channel was closed for new certificates or a new address") from error
             raise StoreError(f"etcd client: {error}") from error
         self._give_back(client)
         return result
@@ -243,6 +258,18 @@ class Connection:
 
     def _is_present(self, client: Any) -> bool:
         return all(endpoint in self._endpoints for endpoint in client.endpoints.values())
+
+    def _take_new_addresses(self) -> None:
+        for old in self._endpoints:
+            if find_target(old.address, _LOOK_UP_AGAIN_S if old.is_failed() else REFRESH_S) == old.target:
+                continue
+            with self._lock:
+                if self._closed or old not in self._endpoints:
+                    continue
+                new = Endpoint(old.address, self._credentials, old.time_retry)
+                self._endpoints = [new if each is old else each for each in self._endpoints]
+                self._idle.clear()
+            old.close()
 
     def _take_renewed_certificates(self) -> None:
         """A connection outlives its certificate, and the next one needs what the files have now."""
@@ -290,6 +317,7 @@ class Connection:
     def _give_members_another_chance(self) -> None:
         if all(endpoint.is_failed() for endpoint in self._endpoints):
             for endpoint in self._endpoints:
+                find_target(endpoint.address, _LOOK_UP_AGAIN_S)
                 endpoint.forgive()
 
     def _note_contact(self, sent: float) -> None:
@@ -326,6 +354,12 @@ def read_prefixes(client: Any, prefixes: Iterable[str]) -> Any:
     return client.kvstub.Txn(request, client.timeout, metadata=client.metadata)
 
 
+def call_members(client: Any, verb: str, **fields: Any) -> Any:
+    """Call MemberList, MemberAdd or MemberRemove, and return the members afterwards."""
+    request = getattr(etcdrpc, f"Member{verb}Request")(**fields)
+    return getattr(client.clusterstub, f"Member{verb}")(request, client.timeout, metadata=client.metadata).members
+
+
 class StreamEnded(Exception):
     """A watch's stream is over: another member, or the same one at once, may do better."""
 
@@ -353,13 +387,22 @@ def _watch_request(prefix: str, revision: int) -> Any:
     return etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(**_below(prefix), start_revision=revision))
 
 
-async def _follow(address: Address, credentials: Any, request: Any, metadata: Any, tell: Callable[[Any], None]) -> None:
+def _list_options(address: Address, target: str) -> tuple[tuple[str, int | str], ...]:
+    """A member that is dialed by its remembered address must still prove its name."""
+    if target == address.netloc:
+        return CHANNEL_OPTIONS
+    return (*CHANNEL_OPTIONS, ("grpc.ssl_target_name_override", address.host), ("grpc.enable_http_proxy", 0))
+
+
+async def _follow(
+    address: Address, target: str, credentials: Any, request: Any, metadata: Any, tell: Callable[[Any], None]
+) -> None:
     """One watch, until etcd ends it or it is cancelled."""
     try:
         if address.tls:
-            channel = grpc.aio.secure_channel(address.netloc, credentials, CHANNEL_OPTIONS)
+            channel = grpc.aio.secure_channel(target, credentials, _list_options(address, target))
         else:
-            channel = grpc.aio.insecure_channel(address.netloc, CHANNEL_OPTIONS)
+            channel = grpc.aio.insecure_channel(target, _list_options(address, target))
         async with channel:
             watch = channel.unary_stream(
                 "/etcdserverpb.Watch/Watch", etcdrpc.WatchRequest.SerializeToString, etcdrpc.WatchResponse.FromString

@@ -12,7 +12,7 @@ import click
 from aiohttp import web as http
 
 from hamgr.api.exits import Exit
-from hamgr.cli.connection import open_store, store_config, target, web_settings
+from hamgr.cli.connection import open_store, target, web_settings
 from hamgr.cli.exits import CommandError
 from hamgr.web.server import application
 from hamgr.web.source import Source
@@ -46,7 +46,7 @@ def web(ctx: click.Context, listen: str | None, token_file: Path | None) -> int:
     store = open_store(asked)
     try:
         store.check()
-        app = application(Source(store, store_config(asked).cluster), token)
+        app = application(Source(store, store.config.cluster), token)
         told = f"?token={token}" if token_file is None else f"?token=... with the token of {token_file}"
         asyncio.run(_serve(app, host.strip("[]"), int(port), f"http://{host}:{port}/{told}"))
     except OSError as error:

@@ -39,19 +39,36 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 */}}
 {{- define "hamgr.manifests" -}}
 {{- $root := index . 0 }}
-{{- $text := $root.Files.Get (index . 1) | replace "hamgr-system" $root.Release.Namespace }}
+{{- $text := $root.Files.Get (index . 1) | replace "namespace: default" "namespace: EACH" | replace "hamgr-system" $root.Release.Namespace }}
 {{- range $document := regexSplit "(?m)^---$" $text -1 }}
 {{- if or (contains "kind: Namespace" $document) (contains "\nkind: ConfigMap" $document) }}
-{{- else if contains "namespace: default" $document }}
-{{- range $namespace := $root.Values.namespaces }}
+{{- else if contains "namespace: EACH" $document }}
+{{- range $namespace := uniq $root.Values.namespaces }}
+{{- /* hamgr's own namespace has a Role and a RoleBinding named hamgrd already. */}}
+{{- $role := ternary "hamgrd-resources" "hamgrd" (eq $namespace $root.Release.Namespace) }}
 ---
-{{ $document | replace "namespace: default" (printf "namespace: %s" $namespace) | trim }}
+{{ $document | replace "\n  name: hamgrd\n" (printf "\n  name: %s\n" $role) | replace "namespace: EACH" (printf "namespace: %s" $namespace) | trim }}
 {{- end }}
 {{- else }}
 ---
 {{ $document | trim }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The nodes that can run hamgr's image. A pod that cannot start would stall the DaemonSet's rollout. */}}
+{{- define "hamgr.nodeAffinity" -}}
+nodeAffinity:
+  requiredDuringSchedulingIgnoredDuringExecution:
+    nodeSelectorTerms:
+      - matchExpressions:
+          - {key: kubernetes.io/os, operator: In, values: [linux]}
+          {{- with .Values.image.architectures }}
+          - {key: kubernetes.io/arch, operator: In, values: {{ toJson . }}}
+          {{- end }}
+          - {key: type, operator: NotIn, values: [virtual-kubelet]}
+          - {key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate]}
+          - {key: node.kubernetes.io/instance-type, operator: NotIn, values: [eklet]}
 {{- end }}
 
 {{- define "hamgr.settingsVolume" -}}

@@ -1,6 +1,22 @@
 {{- if .Values.etcd.members }}
 {{- $name := printf "%s-etcd" .Release.Name }}
-{{- $image := required "etcd.image is empty: name etcd's image, or set etcd.members to 0 and etcd.endpoints to your own etcd" .Values.etcd.image }}
+{{- $pod := include "hamgr.etcdPod" . }}
+{{- $members := int .Values.etcd.members }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $installed := len (regexFindAll (printf "%s-[0-9]+=https" $name) (toJson (first .spec.template.spec.containers).command) -1) }}
+{{- if ne $installed $members }}
+{{- fail (printf "etcd.members is %d, but etcd was installed with %d: to change it, start a new etcd (docs/etcd.md)" $members $installed) }}
+{{- end }}
+{{- /* Kubernetes restarts the last member first, even while another one is down. */}}
+{{- $last := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name (sub $members 1)) }}
+{{- $isLastReady := false }}
+{{- range dig "status" "conditions" list $last }}{{ if eq .type "Ready" }}{{ $isLastReady = eq .status "True" }}{{ end }}{{ end }}
+{{- $isChanged := ne (dig "metadata" "annotations" "checksum/pod" "" .) (sha256sum $pod) }}
+{{- $ready := int (dig "status" "readyReplicas" 0 .) }}
+{{- if and $isChanged $isLastReady (lt $ready $members) (not $.Values.etcd.upgradeWhileDegraded) }}
+{{- fail (printf "this upgrade restarts etcd, but only %d of %d members are ready: repair that first, or accept a loss of quorum with etcd.upgradeWhileDegraded=true" $ready $members) }}
+{{- end }}
+{{- end }}
 {{- if not .Values.etcd.secret }}
 {{- /* Made once: what there is stays at an upgrade. */}}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace $name }}
@@ -58,6 +74,8 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "hamgr.labels" . | nindent 4 }}
+  annotations:
+    checksum/pod: {{ sha256sum $pod }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.etcd.members }}
@@ -65,92 +83,7 @@ spec:
   selector:
     matchLabels: {{- include "hamgr.selector" . | nindent 6 }}
       app.kubernetes.io/component: etcd
-  template:
-    metadata:
-      labels: {{- include "hamgr.labels" . | nindent 8 }}
-        app.kubernetes.io/component: etcd
-    spec:
-      automountServiceAccountToken: false
-      priorityClassName: system-cluster-critical
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.etcd.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.etcd.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: topology.kubernetes.io/zone
-                labelSelector:
-                  matchLabels: {{- include "hamgr.selector" . | nindent 20 }}
-                    app.kubernetes.io/component: etcd
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "hamgr.selector" . | nindent 18 }}
-                  app.kubernetes.io/component: etcd
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
-      containers:
-        - name: etcd
-          image: {{ $image }}
-          command:
-            - etcd
-            - --name=$(POD)
-            - --data-dir=/var/lib/etcd/data
-            - --listen-client-urls=https://0.0.0.0:2379
-            - --listen-peer-urls=https://0.0.0.0:2380
-            - --advertise-client-urls=https://$(POD).{{ $name }}.{{ .Release.Namespace }}.svc:2379
-            - --initial-advertise-peer-urls=https://$(POD).{{ $name }}.{{ .Release.Namespace }}.svc:2380
-            - --initial-cluster-token={{ $name }}
-            - --initial-cluster={{ range $member := until (int .Values.etcd.members) }}{{ if $member }},{{ end }}{{ $name }}-{{ $member }}=https://{{ include "hamgr.etcdHost" (merge (dict "member" $member) $) }}:2380{{ end }}
-            - --client-cert-auth
-            - --trusted-ca-file=/etc/etcd/ca.crt
-            - --cert-file=/etc/etcd/tls.crt
-            - --key-file=/etc/etcd/tls.key
-            - --peer-client-cert-auth
-            - --peer-trusted-ca-file=/etc/etcd/ca.crt
-            - --peer-cert-file=/etc/etcd/tls.crt
-            - --peer-key-file=/etc/etcd/tls.key
-            - --auto-compaction-mode=periodic
-            - --auto-compaction-retention=1h
-            - --listen-metrics-urls=http://0.0.0.0:2381
-          env:
-            - name: POD
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-          ports:
-            - {name: client, containerPort: 2379}
-            - {name: peer, containerPort: 2380}
-            - {name: metrics, containerPort: 2381}
-          livenessProbe:
-            httpGet: {path: {{ .Values.etcd.livenessPath | default "/livez" | quote }}, port: metrics}
-            periodSeconds: 10
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: {{ .Values.etcd.readinessPath | default "/readyz" | quote }}, port: metrics}
-            periodSeconds: 5
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          resources:
-            requests: {cpu: 100m, memory: 256Mi}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/etcd}
-            - {name: certificates, mountPath: /etc/etcd, readOnly: true}
-      volumes:
-        - name: certificates
-          secret: {secretName: {{ include "hamgr.etcdSecret" . }}, defaultMode: 0440}
+  template: {{- $pod | nindent 4 }}
   volumeClaimTemplates:
     - metadata:
         name: data

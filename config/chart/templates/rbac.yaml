@@ -2,3 +2,6 @@
 {{- if .Values.snapshots }}
 {{ include "hamgr.manifests" (list . "files/rbac-snapshots.yaml") }}
 {{- end }}
+{{- if .Values.replaceAttacher }}
+{{ include "hamgr.manifests" (list . "files/rbac-attacher.yaml") }}
+{{- end }}

@@ -10,6 +10,27 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   annotations: {{- toYaml $hook | nindent 4 }}
+---
+# To find the workloads and see their disks detached, if hamgr itself is down.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+rules:
+  - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [""], resources: [nodes, persistentvolumes], verbs: [get]}
+  - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}
+  annotations: {{- toYaml $hook | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 {{- range .Values.namespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -23,7 +44,7 @@ rules:
   - {apiGroups: [apps], resources: [replicasets], verbs: [list, delete]}
   - {apiGroups: [""], resources: [pods], verbs: [list, delete]}
   - {apiGroups: [""], resources: [services], verbs: [list, patch]}
-  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, patch]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [hamgr-claims], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -60,6 +81,7 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      affinity: {{- include "hamgr.nodeAffinity" . | nindent 8 }}
       # Not hamgrd's, which also tolerate nodes that are down.
       tolerations: {{ toJson (.Values.etcd.tolerations | default list) }}
       containers:

@@ -1,0 +1,46 @@
+"""Checks that ask each member of etcd. They block for seconds."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from hamgr.api.status import Finding
+from hamgr.store.config import StoreConfig
+from hamgr.store.etcd_members import check_member, find_expiry
+
+_WARN_BEFORE_S = 14 * 86400
+
+
+def check_etcd_members(config: StoreConfig) -> Iterator[Finding]:
+    down = find_members_down(config)
+    yield from (report_member_down(config, endpoint, down) for endpoint in down)
+    if not down:
+        yield from find_expiring_certificates(config)
+
+
+def find_members_down(config: StoreConfig) -> dict[str, str]:
+    """Return the error of each endpoint that does not serve. If the only one is down, there is no leader to tell."""
+    if len(config.endpoints) == 1:
+        return {}
+    with ThreadPoolExecutor(len(config.endpoints), "etcd check") as pool:
+        errors = pool.map(partial(check_member, config), config.endpoints)
+        return {endpoint: error for endpoint, error in zip(config.endpoints, errors, strict=True) if error}
+
+
+def report_member_down(config: StoreConfig, endpoint: str, down: Mapping[str, str], outlook: str = "") -> Finding:
+    total = len(config.endpoints)
+    if len(down) == total:
+        return Finding("etcd-member-down", f"etcd member {endpoint} accepts no new connection: {down[endpoint]}")
+    risk = "; if another fails, nothing fails over" if total - len(down) <= total // 2 + 1 else ""
+    text = f"etcd member {endpoint} is down, which leaves {total - len(down)} of {total}{risk}"
+    return Finding("etcd-member-down", f"{text}. {outlook or 'Check its host and its log (docs/etcd.md)'}")
+
+
+def find_expiring_certificates(config: StoreConfig) -> Iterator[Finding]:
+    if (expiry := find_expiry(config)) < time.time() + _WARN_BEFORE_S:
+        day = time.strftime("%Y-%m-%d", time.gmtime(expiry))
+        text = f"a certificate of etcd expires on {day}, and nothing fails over after that. Renew it (docs/etcd.md)"
+        yield Finding("etcd-certificate-expires", text)
