@@ -160,6 +160,10 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
     verbs: [get]
+  # For the doctor: a budget may forbid every eviction of a pod without a controller.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
   # The password by which the mariadb agent monitors, fence devices' params-from: secret/NAME (only in the cluster
   # file's namespace), and whether what a template refers to exists. Where the names are known, list them: add to the rule
   # resourceNames: [mariadb, ...] (example: mariadb).

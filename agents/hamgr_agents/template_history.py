@@ -6,9 +6,12 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, fields
 from typing import Any
 
+from hamgr.kube.downgrades import list_writing_images
 from hamgr.kube.objects import ANNOTATION_LENT, Obj, fingerprint
-from hamgr.kube.volumes import claims_of, written_claims, written_sources
+from hamgr.kube.volumes import claims_of
 from hamgr_agents.pod_template import TemplateError, check_template
+
+_IMAGES_KEPT = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +27,7 @@ class TemplateHistory:
     crashes: int = 0  # of `served`, since it last ran stably
     crashed_pod: str = ""  # UID of the pod that was counted last
     current_at_crash: str = ""  # fingerprint of the current template at the last of these
+    earlier_images: str = ""  # that wrote to the data before `served`, oldest first, separated by spaces
 
     def choose(self, current: Obj, *, inline: bool) -> Obj:
         """Return the template for the next start. inline: it is in the cluster file, so applying it was a request."""
@@ -33,6 +37,12 @@ class TemplateHistory:
             return self.served
         may_be_a_fix = self.crashes > 1 or (self.crashes == 1 and self.current_at_crash != fingerprint(current))
         return current if self.planned or inline or may_be_a_fix else self.served
+
+    def list_earlier_images(self, successor: Obj) -> str:
+        """Return `earlier_images` for the time after another template has served."""
+        images = [*self.earlier_images.split(), *sorted(list_writing_images(self.served) if self.served else ())]
+        current = list_writing_images(successor)
+        return " ".join([image for image in images if image not in current][-_IMAGES_KEPT:])
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)
@@ -59,11 +69,7 @@ def read_history(value: Mapping[str, Any], source: str) -> TemplateHistory:
 
 def changed_images(served: Obj, new: Obj) -> set[str]:
     """Return the images that are new in a template and write to a lasting volume, so they may upgrade its data."""
-    spec, known = new["spec"], {container["image"] for container in _containers(served)}
-    alone = (
-        (each["image"], {"spec": {**spec, "containers": [each], "initContainers": []}}) for each in _containers(new)
-    )
-    return {image for image, pod in alone if written_claims(pod) or written_sources(pod)} - known
+    return list_writing_images(new) - {container["image"] for container in _containers(served)}
 
 
 def has_other_claims(served: Obj, new: Obj) -> bool:

@@ -37,6 +37,15 @@ spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       terminationGracePeriodSeconds: 20
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: kubernetes.io/os, operator: In, values: [linux]}
+                  - {key: type, operator: NotIn, values: [virtual-kubelet]}
+                  - {key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate]}
+                  - {key: node.kubernetes.io/instance-type, operator: NotIn, values: [eklet]}
       tolerations:
         - operator: Exists
       securityContext:
@@ -273,6 +282,10 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
     verbs: [get]
+  # For the doctor: a budget may forbid every eviction of a pod without a controller.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    verbs: [list]
   # The password by which the mariadb agent monitors, fence devices' params-from: secret/NAME (only in the cluster
   # file's namespace), and whether what a template refers to exists. Where the names are known, list them: add to the rule
   # resourceNames: [mariadb, ...] (example: mariadb).

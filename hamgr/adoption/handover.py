@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.status import some_of
+from hamgr.kube.downgrades import explain_hold, find_downgrades
 from hamgr.kube.errors import Conflict, Forbidden, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
@@ -120,7 +121,11 @@ class Handover:
                 )
 
     def require_working_template(self) -> None:
-        """Kubernetes would start the current template even if hamgr has rolled it back."""
+        """Kubernetes would start the current template even if hamgr has rolled it back or holds it."""
+        for pod in filter(is_ready, self.list_hamgr_pods()):
+            older = find_downgrades(pod, self.workload.template_with_claims)
+            if why := explain_hold(self.workload.obj | {"kind": self.workload.kind.name}, older):
+                raise AdoptionError(f"cannot release {self.workload}: {why}")
         current = lent_template(self.workload.obj)
         if any(annotations_of(pod).get(ANNOTATION_REJECTED) == current for pod in self.workload.list_pods(self.kube)):
             raise AdoptionError(

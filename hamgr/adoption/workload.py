@@ -109,6 +109,13 @@ class Workload:
         named = claims_among([volume for volume in volumes_as_used(self.pod_spec) if volume["name"] not in made])
         return list(dict.fromkeys([*made.values(), *(claim for claim, read_only in named if not read_only)]))
 
+    @property
+    def template_with_claims(self) -> Obj:
+        """Its pod template, with the volumes that a StatefulSet adds."""
+        made = claims_of_set(self.name, self.spec).items()
+        added = [{"name": name, "persistentVolumeClaim": {"claimName": claim}} for name, claim in made]
+        return {"spec": self.pod_spec | {"volumes": [*listed_in(self.pod_spec, "volumes"), *added]}}
+
     def owns(self, pod: Obj) -> bool:
         """Whether the workload's controller made the pod. A ReplicaSet is named after its Deployment and its hash."""
         names = (self.name, f"{self.name}-{labels_of(pod).get('pod-template-hash')}")

@@ -48,21 +48,24 @@ def node_rules(
 
 
 def renew_taint_rules(
-    rules: Sequence[NodeRule], cib: Cib, specs: Mapping[str, Mapping[str, Any]]
+    rules: Sequence[NodeRule],
+    cib: Cib,
+    specs: Mapping[str, Mapping[str, Any]],
+    lent: Mapping[str, tuple[Any, ...]] | None = None,
 ) -> tuple[NodeRule, ...]:
     """Return the rules with the cordons and taints in these Node specs applied to another configuration."""
     nodes = {node.name: {"spec": specs.get(node.name)} for node in cib.nodes}
     kept = (rule for rule in rules if rule.code not in (CORDONED, TAINTED) or rule.node not in specs)
-    return (*kept, *node_rules(cib, nodes, tolerations_of(cib)))
+    return (*kept, *node_rules(cib, nodes, tolerations_of(cib, lent)))
 
 
-def tolerations_of(cib: Cib) -> dict[str, tuple[Any, ...]]:
-    """What the pod template of each primitive that has one tolerates; one that Kubernetes holds is taken to tolerate
-    nothing, which costs no more than a place on a tainted node."""
+def tolerations_of(cib: Cib, lent: Mapping[str, tuple[Any, ...]] | None = None) -> dict[str, tuple[Any, ...]]:
+    """What the pod template of each primitive tolerates. lent: that of workloads, by NAMESPACE/KIND/NAME."""
     found = {}
     for primitive in (leaf for top in cib.resources for leaf in tree(top) if isinstance(leaf, Primitive)):
         if (held := holdings_of(primitive)).has_pod:
-            found[primitive.id] = _written_tolerations(held.template)
+            of_workload = (lent or {}).get(f"{held.namespace}/{held.workload}")
+            found[primitive.id] = of_workload or _written_tolerations(held.template)
     return found
 
 

@@ -14,7 +14,9 @@ from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.pod_specs import claims_written, pod_spec
 from hamgr.cluster.tree import attributes_of, primitives
+from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
+from hamgr.doctor.lenders import check_budgets, check_managers
 from hamgr.fencer import obstacles
 from hamgr.fencer.levels import manual
 from hamgr.fencer.levels import volume as volume_level
@@ -51,6 +53,7 @@ def check_rights(facts: Facts) -> Iterator[Finding]:
 
 
 def check_etcd(facts: DaemonFacts) -> Iterator[Finding]:
+    yield from () if facts.etcd is None else check_etcd_members(facts.etcd)
     if facts.etcd_endpoints < _QUORUM_OF:
         text = (
             f"hamgrd knows {facts.etcd_endpoints} etcd endpoint(s), and nothing fails over while etcd is down. Run "
@@ -195,6 +198,8 @@ CHECKS: tuple[Check[Facts], ...] = (
     Check("CSI drivers", check_drivers),
     Check("nodes and zones", check_zones, in_status=False),
     Check("CSI attacher", check_attachers),
+    Check("deployment tools", check_managers, in_status=False),
+    Check("disruption budgets", check_budgets, in_status=False),
     Check("Service selectors", check_selectors),
     Check("load balancers", check_load_balancers),
 )

@@ -6,12 +6,11 @@ import time
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from math import inf
 
 from hamgr.api.status import Finding
 from hamgr.store.config import StoreConfig
 from hamgr.store.etcd_members import check_member, find_expiry
-
-_WARN_BEFORE_S = 14 * 86400
 
 
 def check_etcd_members(config: StoreConfig) -> Iterator[Finding]:
@@ -40,7 +39,7 @@ def report_member_down(config: StoreConfig, endpoint: str, down: Mapping[str, st
 
 
 def find_expiring_certificates(config: StoreConfig) -> Iterator[Finding]:
-    if (expiry := find_expiry(config)) < time.time() + _WARN_BEFORE_S:
+    if (expiry := find_expiry(config)) < inf:
         day = time.strftime("%Y-%m-%d", time.gmtime(expiry))
         text = f"a certificate of etcd expires on {day}, and nothing fails over after that. Renew it (docs/etcd.md)"
         yield Finding("etcd-certificate-expires", text)

@@ -24,11 +24,15 @@ from hamgr.kube.objects import (
     POD,
     PV,
     PVC,
+    Kind,
     Obj,
     listed_in,
 )
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.rights import Right, find_missing, list_failover_rights
+from hamgr.store.config import StoreConfig
+
+_BUDGET = Kind("PodDisruptionBudget", "/apis/policy/v1", "poddisruptionbudgets")
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +42,7 @@ class Survey:
     missing_rights: tuple[Right, ...] = ()
     attachers: Mapping[str, frozenset[str]] = field(default_factory=dict)
     unattached_drivers: frozenset[str] = frozenset()
+    budgets: tuple[Obj, ...] = ()
 
 
 def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
@@ -48,8 +53,12 @@ def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
         with suppress(NotFound, Forbidden):
             if kube.get(CSI_DRIVER.path(driver))["spec"].get("attachRequired") is False:
                 unattached.add(driver)
+    budgets: list[Obj] = []
+    for namespace in namespaces:
+        with suppress(NotFound, Forbidden):
+            budgets += kube.list(_BUDGET.collection(namespace)).items
     missing = find_missing(kube, list_failover_rights(namespaces))
-    return Survey(tuple(missing), _find_attachers(kube), frozenset(unattached))
+    return Survey(tuple(missing), _find_attachers(kube), frozenset(unattached), tuple(budgets))
 
 
 def _find_attachers(kube: Kube) -> dict[str, frozenset[str]]:
@@ -70,6 +79,7 @@ class DaemonFacts:
     members: Collection[str]
     unheard: Collection[str]
     etcd_endpoints: int
+    etcd: StoreConfig | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
@@ -54,6 +55,7 @@ class Activity:
     started_pods: Mapping[str, str] = field(default_factory=dict)  # the same, where it has the disk and is not probed
     spare_nodes: frozenset[str] = frozenset()  # alive, and not in the cluster file
     inventory: Inventory = field(default_factory=Inventory)
+    tolerations: Mapping[str, tuple[Any, ...]] = field(default_factory=dict)  # of workloads, by NAMESPACE/KIND/NAME
 
     # Checks before voluntary stops
     checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
@@ -103,7 +105,9 @@ class Snapshot:
         joining = (node.name for node in configuration.nodes if node.name in self.activity.spare_nodes)
         joined = self.with_states(history.member_up(NodeState(name)) for name in joining)
         overrides = self.records.overrides.of_configured(configuration)
-        bans = renew_taint_rules(self.activity.bans, configuration, self.activity.inventory.restrictions)
+        bans = renew_taint_rules(
+            self.activity.bans, configuration, self.activity.inventory.restrictions, self.activity.tolerations
+        )
         activity = replace(self.activity, bans=bans)
         return replace(joined, configured=Configured.of(configuration), activity=activity).with_overrides(overrides)
 

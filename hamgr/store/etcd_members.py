@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import ssl
+import time
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -16,6 +17,7 @@ from hamgr.store.errors import StoreError
 
 _CHANGE_S = 5.0
 _CHECK_S = 2.0
+_WARN_BEFORE_S = 30 * 86400
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +44,7 @@ def check_member(config: StoreConfig, endpoint: str) -> str:
 
 
 def find_expiry(config: StoreConfig) -> float:
-    """Return when etcd's authority or a member's certificate expires, in seconds since the epoch. Never raises."""
+    """Return when etcd's authority or a member's certificate expires, if that is soon; otherwise inf. Never raises."""
     dates: list[float] = []
     for address in (address for address in config.addresses if address.tls):
         with suppress(OSError):
@@ -60,7 +62,8 @@ def find_expiry(config: StoreConfig) -> float:
 
 
 def _read_expiry(certificate: Any) -> float:
-    return ssl.cert_time_to_seconds(certificate["notAfter"])
+    begin, end = (ssl.cert_time_to_seconds(certificate[key]) for key in ("notBefore", "notAfter"))
+    return end if end - time.time() < min(_WARN_BEFORE_S, (end - begin) / 10) else inf  # short ones are renewed late
 
 
 def list_members(config: StoreConfig) -> list[EtcdMember]:

@@ -21,6 +21,7 @@ from fixtures.waiting import wait_until
 
 from hamgr.cli.relay import _connect
 from hamgr.daemon.settings import load_settings
+from hamgr.kube.affinity import why_not_for_pod
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
@@ -34,12 +35,13 @@ OWN_ETCD = {"etcd": {"members": 0, "endpoints": ["https://etcd-1.example.com:237
 THREE = {"etcd": {"image": "example/etcd:v3.6.5"}}
 MONITORED = {"monitoring": {"enabled": True, "dashboard": True, "labels": {"release": "prometheus"}}}
 WHOLE = {**THREE, **MONITORED, "namespaces": ["shop", "books"], "admissionPolicies": True, "snapshots": True}
+WHOLE |= {"replaceAttacher": True, "image": {"architectures": ["amd64"]}}
 OPERATORS = "monitoring.coreos.com/v1"  # the Prometheus operator's, of which Kubernetes has no schemas
 
 
-def rendered(values):
+def rendered(values, namespace="hamgr-system"):
     """The manifests as they would be applied, and the notes."""
-    files = helm.Chart.load(CONFIG / "chart").render(values, name="hamgr", namespace="hamgr-system")
+    files = helm.Chart.load(CONFIG / "chart").render(values, name="hamgr", namespace=namespace)
     notes = "".join(text for name, text in files.items() if name.endswith("NOTES.txt"))
     texts = [text for name, text in files.items() if not name.endswith("NOTES.txt")]
     return [document for text in texts for document in yaml.safe_load_all(text) if document], notes
@@ -64,6 +66,7 @@ def test_helm_and_kubernetes_accept_it(values):
     ("values", "remedy"),
     [
         ({"etcd": {"image": ""}}, "name etcd's image"),
+        ({"etcd": {"replaceAfter": "soon"}}, "etcd.replaceAfter is not a duration"),
         ({"etcd": {"members": 0}}, "name the members of your own etcd in etcd.endpoints"),
     ],
 )
@@ -270,3 +273,27 @@ def test_the_relay_accepts_etcds_certificate(authority, tmp_path):
         config = StoreConfig((f"https://127.0.0.1:{server.getsockname()[1]}",), "main", **files)
         with _connect(config) as client, accepted.result()[0]:
             assert client.getpeercert()
+
+
+@pytest.mark.parametrize("namespace", ["default", "shop"])
+def test_hamgr_may_share_a_namespace_with_its_databases(namespace):
+    objects, _ = rendered({"namespaces": ["default", "shop"]}, namespace)
+    names = [(each["kind"], each["metadata"].get("namespace", namespace), each["metadata"]["name"]) for each in objects]
+    assert len(names) == len(set(names))
+    assert one(objects, "ServiceAccount", "hamgrd")["metadata"]["namespace"] == namespace
+    for binding in (each for each in objects if each["kind"] == "RoleBinding"):
+        assert binding["roleRef"]["name"] == binding["metadata"]["name"]
+        assert [subject["namespace"] for subject in binding["subjects"]] == [namespace]
+
+
+def test_a_new_version_of_hamgr_does_not_restart_etcd():
+    version = yaml.safe_load((CONFIG / "chart/Chart.yaml").read_text())["appVersion"]
+    assert version not in json.dumps(one(rendered(THREE)[0], "StatefulSet", "hamgr-etcd")["spec"])
+
+
+def test_hamgrd_avoids_nodes_that_cannot_run_its_image():
+    spec = one(rendered(WHOLE)[0], "DaemonSet", "hamgr")["spec"]["template"]["spec"]
+    usual = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
+    changes = ({}, {"kubernetes.io/os": "windows"}, {"kubernetes.io/arch": "arm64"}, {"type": "virtual-kubelet"})
+    nodes = [{"metadata": {"name": "n", "labels": usual | change}} for change in changes]
+    assert [not why_not_for_pod(spec, node) for node in nodes] == [True, False, False, False]

@@ -8,6 +8,7 @@ import yaml
 from fixtures.plain_workload import CONTAINER, Shop
 
 from hamgr.kube.objects import CONFIG_MAP, DEPLOYMENT, STATEFUL_SET
+from hamgr.kube.pods import is_ready
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(400)]
 
@@ -79,3 +80,24 @@ def test_a_rolled_back_template_fails_a_restart_and_is_not_released(shop, live):
         assert (restart.returncode, "the new one failed" in restart.stderr) == (1, True), restart.stderr
         set_container(CONTAINER)
         shop.run("release", shop.name, "--yes")
+
+
+@pytest.mark.long
+def test_a_rollback_to_an_older_image_waits_for_an_operator(shop, live):
+    def set_image(tag):
+        containers = [CONTAINER | {"image": f"hamgr/kvapp:{tag}"}]
+        live.request("patch", path, {"spec": {"template": {"spec": {"containers": containers}}}})
+
+    def list_tags():
+        return [pod["spec"]["containers"][0]["image"].partition(":")[2] for pod in shop.pods() if is_ready(pod)]
+
+    path = shop.kind.path("shop", "default")
+    shop.scale(0)
+    set_image(2)
+    shop.run("adopt", shop.name, "--yes")
+    set_image(1)
+    live.wait(lambda: "hamgr.io/allow-downgrade=hamgr/kvapp:1" in live.hamgr("status").stdout)
+    assert "is older than" in live.hamgr("release", shop.name, "--yes", "--offline").stderr
+    assert list_tags() == ["2"]
+    live.request("patch", path, {"metadata": {"annotations": {"hamgr.io/allow-downgrade": "hamgr/kvapp:1"}}})
+    live.wait(lambda: list_tags() == ["1"])

@@ -48,6 +48,11 @@ class Disks:
         for source in {source for name, source in lenders(self._cluster.cib()).items() if name in resources}:
             self._workloads.refresh(source)
 
+    def list_tolerations(self) -> dict[str, tuple[Any, ...]]:
+        """Return those of the workloads that have any, by NAMESPACE/KIND/NAME."""
+        specs = ((source, one["spec"]["template"]["spec"]) for source, one in self._workloads.known().items())
+        return {"/".join(source): tuple(spec["tolerations"]) for source, spec in specs if spec.get("tolerations")}
+
     def findings(self, cib: Cib) -> Iterator[Finding]:
         """For the status. From any thread."""
         cache = self._cache

@@ -114,6 +114,7 @@ class Scheduling:
             running=self._running.observe(),
             redefined=self._history_repair.find_redefined(),
             bans=self._start_rules.list_bans(),
+            tolerations=self._start_rules.tolerations,
             recheck_waits=self._waiting.is_in_doubt,
             spare_nodes=self._parts.observations.list_alive().difference(nodes),
             inventory=self._parts.observations.take_inventory(nodes),

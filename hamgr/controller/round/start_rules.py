@@ -38,6 +38,7 @@ class StartRules:
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
         self._drivers: object = None
         self._no_kubelet: set[str] = set()
+        self.tolerations: Mapping[str, tuple[Any, ...]] = {}
         self.backed_off: dict[str, str] = {}
 
     def look_at_nodes(self) -> None:
@@ -49,6 +50,9 @@ class StartRules:
             why = "a node was cordoned, uncordoned, tainted or deleted in Kubernetes"
             self._transitions.reschedule(why)
         self._kept_off = kept_off
+        before, self.tolerations = self.tolerations, self._disks.list_tolerations()
+        if before != self.tolerations and any(kept_off.values()):
+            self._transitions.ask_again("the tolerations of a workload have changed")
         drivers = {name: drivers_of(obj) for name, obj in nodes.items()}
         if self._drivers is not None and drivers != self._drivers:
             self._transitions.ask_again("the CSI drivers on the nodes have changed")
@@ -71,7 +75,7 @@ class StartRules:
     def list_bans(self) -> tuple[NodeRule, ...]:
         """Return all bans. The planner lifts those that would leave a resource without a node."""
         cib = self._cluster.cib(ruled=False)
-        kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib))
+        kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib, self.tolerations))
         kept_off += tuple(find_evacuations(cib, kept_off, self._node_objects(), int(self._now())))
         kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
         kept_off += kubelet_rules(cib, self._without_kubelet())

@@ -136,7 +136,7 @@ class Checkup:
         deps, members = self._deps, tuple(self._parts.observations.members)
         others = (node for node in members if node != self._parts.settings.node)
         unheard = [node for node in others if deps.notice and deps.notice.was_never_heard(node)]
-        return DaemonFacts(members, unheard, len(deps.store.config.endpoints))
+        return DaemonFacts(members, unheard, len(deps.store.config.endpoints), etcd=deps.store.config)
 
     def _check_starts(self, facts: Facts) -> Iterator[Finding]:
         """Have each agent create its pod in a dry run, as its monitor does for the status."""

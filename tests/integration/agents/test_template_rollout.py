@@ -126,3 +126,14 @@ def test_a_workload_with_replicas_lends_its_template_to_a_preview_and_once_adopt
         "matchLabels": {"app": "db"},
         "matchExpressions": [{"key": "hamgr.io/cluster", "operator": "DoesNotExist"}],
     }
+
+
+def test_an_adopted_workload_returns_to_an_earlier_image_only_when_that_is_confirmed(db):
+    path, gate = DEPLOYMENT.path("db", "default"), {"schedulingGates": [{"name": ADOPTED_GATE}]}
+    db.kube.patch_merge(path, {"spec": {"template": {"spec": gate}}})
+    db.define("new", image="db:next")
+    assert db.restart(planned=True)[1] == "new"
+    db.define("old")
+    assert [db.restart(planned=each)[1] for each in (True, False)] == ["new", "new"]
+    db.kube.patch_merge(path, {"metadata": {"annotations": {"hamgr.io/allow-downgrade": "db:1"}}})
+    assert db.restart(planned=True)[1] == "old"

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 
+import click
 import pytest
 
 from hamgr.api.published import pack, unpack
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.cli import kubectl
+from hamgr.cli.group import LazyGroup
 from hamgr.cli.published import PublishedStore
 
 VALUES = {
@@ -62,3 +64,17 @@ def test_large_fences_make_room_themselves_and_leave_the_events() -> None:
     found = unpack(pack(fences | events))
     assert events.keys() | {"fences/019"} <= found.keys()
     assert "fences/000" not in found
+
+
+def list_options(command, words=()):
+    yield from ((words, name) for parameter in command.params for name in parameter.opts)
+    if isinstance(command, click.Group):
+        ctx = click.Context(command)
+        for verb in set(command.list_commands(ctx)) - {"sandbox", "simulate"}:
+            yield from list_options(command.get_command(ctx, verb), (*words, verb))
+
+
+def test_the_plugin_swallows_no_option_of_any_command():
+    options = list(list_options(LazyGroup()))
+    assert (("events",), "-n") in options
+    assert [(words, name) for words, name in options if kubectl.parted([*words, name, "5"])[0]] == []

@@ -42,3 +42,8 @@ def test_other_layouts_keep_their_meaning(text):
 
 def test_constraints_go_with_their_resource():
     assert yaml.safe_load(remove_entries(COMMENTED, {"web"})) == {"cluster": "a"}
+
+
+def test_a_member_leaves_a_group_that_has_others():
+    head, kept = "resources:\n  - group: all\n    members:\n", "      - {id: web, agent: dummy}\n"
+    assert remove_entries(f"{head}      - {{id: db, agent: dummy}}\n{kept}", {"db"}) == head + kept

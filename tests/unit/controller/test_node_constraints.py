@@ -10,6 +10,7 @@ from fixtures.leader_world import NODES, World, cluster_file
 
 from hamgr.cib import history
 from hamgr.cib.model import Location
+from hamgr.cli.cluster_file import read_valid
 from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.taints import node_rules, tolerations_of
 from hamgr.planner.node_loss import find_successors
@@ -179,3 +180,10 @@ def test_a_cordoned_node_is_used_before_one_whose_kubelet_does_not_work() -> Non
     dead = kubelet_rules(cib, ["n2", "n3"])
     assert relax_bans(cib, (RULE, *dead), 0) == dead
     assert relax_bans(cib, kubelet_rules(cib, NODES), 0) == ()
+
+
+def test_the_tolerations_of_a_lent_template_count() -> None:
+    text = "cluster: a\nnodes: [n1]\nresources: [{id: db, agent: pod, params: {template_from: deployment/db}}]\n"
+    cib, nodes = read_valid(text, "").to_cib(), {"n1": {"spec": {"taints": [{"key": "pool", "effect": "NoSchedule"}]}}}
+    lent = {"default/deployment/db": ({"key": "pool", "operator": "Exists"},)}
+    assert [len(node_rules(cib, nodes, tolerations_of(cib, known))) for known in ({}, lent)] == [1, 0]

@@ -100,3 +100,37 @@ def test_an_attacher_that_would_die_with_a_database(nodes, codes):
 )
 def test_the_agent_follows_the_image(image, agent):
     assert choose_agent(make_workload(image))[0] == agent
+
+
+@pytest.mark.parametrize(
+    ("marks", "tool"),
+    [
+        ({"annotations": {"meta.helm.sh/release-name": "db"}}, "Helm"),
+        ({"labels": {"app.kubernetes.io/managed-by": "Helm", "helm.toolkit.fluxcd.io/name": "db"}}, "Flux"),
+        ({"managedFields": [{"manager": "argocd-controller"}]}, "Argo CD"),
+    ],
+)
+def test_a_workload_of_a_deployment_tool_is_better_protected_in_place(marks, tool):
+    facts = make_facts()
+    facts.workloads["default", "deployment/db"]["metadata"] |= marks
+    (finding,) = [finding for check in CHECKS for finding in check.run(facts)]
+    assert finding.text.startswith(f"{tool} manages")
+    assert "`hamgr protect deployment/db -n default`" in finding.text
+
+
+@pytest.mark.parametrize(
+    ("spec", "blocks"),
+    [
+        ({"maxUnavailable": 1, "selector": {"matchLabels": {"app": "db"}}}, True),
+        ({"minAvailable": "50%", "selector": {}}, True),
+        ({"minAvailable": 1, "selector": {}}, False),
+        ({"maxUnavailable": 1}, False),
+        ({"maxUnavailable": 1, "selector": {"matchExpressions": [{"key": "app", "operator": "DoesNotExist"}]}}, False),
+    ],
+)
+def test_budgets_that_need_a_controller(spec, blocks):
+    facts = replace(
+        make_facts(), survey=Survey(budgets=({"metadata": {"name": "b", "namespace": "default"}, "spec": spec},))
+    )
+    facts.workloads["default", "deployment/db"]["spec"]["template"]["metadata"] = {"labels": {"app": "db"}}
+    assert find_codes(facts) == ["budget-blocks-eviction"] * blocks
