@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import getpass
 import socket
 import time
 from contextlib import suppress
@@ -13,6 +12,7 @@ from hamgr.api.names import unknown
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.store.errors import CompareFailed, StoreError
+from hamgr.store.requests import find_user_name
 from hamgr.store.revisions import CONFIG, Revision, current, history, owner
 from hamgr.store.store import Store
 
@@ -43,7 +43,7 @@ def write(store: Store, before: Revision | None, text: str, file: str) -> Revisi
     new = Revision(
         number=1 if before is None else before.number + 1,
         text=text,
-        by=f"{getpass.getuser()}@{socket.gethostname()}",
+        by=f"{find_user_name()}@{socket.gethostname()}",
         at=datetime.now(UTC).isoformat(timespec="seconds"),
         file=file,
     )

@@ -20,6 +20,7 @@ from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
 from hamgr.controller.assembly import Past, assemble, make_fences
 from hamgr.controller.background import Background
+from hamgr.controller.configuration.given_back import GivenBack
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.care import DiskCare
 from hamgr.controller.disks.disks import Disks
@@ -141,6 +142,7 @@ class LeaderSession:
         guard = FenceGuard(parts, store, deps.cache, disks.holding_fence)
         fences = make_fences(parts, deps, self._past, self._background, guard, targets, post)
         self._parking = Parking(parts, fences, deps.cache, self._questions.submit, workloads.known)
+        self._given_back = GivenBack(parts, deps.cache, store, leadership)
         self._disk_care = DiskCare(parts, disks, deps.cache, workloads)
         self._leader = Leader(
             *(parts, fences, targets, disks),
@@ -247,6 +249,7 @@ class LeaderSession:
         yield from self._checkup.findings
         for chore in self._background.chores:
             yield from chore.findings
+        yield from self._given_back.list_findings()
         yield from self._parking.findings()
         yield from self._background.images.findings()
 
@@ -296,6 +299,7 @@ class LeaderSession:
         However many there are, and however long each takes, the leadership is renewed in between.
         """
         planner = self._parts.planner
+        self._honor_releases()
         was_deciding = planner.awaited or self._leader.has_put_off
         for event in events:
             self._take(event)
@@ -316,6 +320,18 @@ class LeaderSession:
         if self._has_decided:
             self._stirred = True
             self._wake()  # for what was put off
+
+    def _honor_releases(self) -> None:
+        if self._given_back.have_marks_changed():
+            self._configure(self._deps.store.read(CONFIG))
+            self._parts.transitions.reschedule(CONFIGURED)
+        if self._background.stamping.done:
+            self._given_back.save(self._background.kube, self._background.inquiries.submit)
+
+    def _record_news(self) -> None:
+        for chore in self._background.chores:
+            while chore.news:
+                self._parts.recorder.emit(*chore.news.popleft(), level="warning")
 
     def let_actions_begin(self) -> None:
         """Those that have waited for a busy loop."""
@@ -339,6 +355,7 @@ class LeaderSession:
             self._advance_protection,
             *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._checkup.advance,
+            self._record_news,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=news),
             self._requests.send_held_answers,
@@ -466,7 +483,9 @@ class LeaderSession:
             return
         try:
             text, agents = str(applied.get("text", "")), self._deps.registry.specs()
-            file = load_yaml(text, "the applied cluster file", agents, cluster_file_levels())
+            file = self._given_back.load(
+                text, lambda kept: load_yaml(kept, "the applied cluster file", agents, cluster_file_levels())
+            )
         except (ConfigError, LookupError, ValueError, TypeError, RecursionError) as error:
             log.error("configuration_unusable", error=str(error))
             self._reporter.trouble = str(error)

@@ -43,7 +43,7 @@ def check_managers(facts: Facts) -> Iterator[Finding]:
             text = (
                 f"{tool} manages {source[1]}. While it is adopted, upgrades conflict on its replicas and Service "
                 "selectors, or time out waiting for its pod and may roll back; an uninstall leaves the database "
-                f"running. Use `hamgr protect {source[1]} -n {source[0]}` instead, after `hamgr release` if it is adopted"
+                f"running. Use `hamgr protect {source[1]} -n {source[0]}` instead; release it first if it is adopted"
             )
             yield Finding("workload-managed", text, resource=primitive.id)
 

@@ -77,7 +77,7 @@ class Requests:
             "kind": kind,
             "version": VERSION,
             "body": body,
-            "by": f"{_user()}@{socket.gethostname()}",
+            "by": f"{find_user_name()}@{socket.gethostname()}",
             "at": time.time(),
         }
         self._store.transact(creates={key: 0}, puts={key: Leased(document, lease)})
@@ -250,7 +250,8 @@ def _parse(request_id: str, value: Json) -> Request:
     )
 
 
-def _user() -> str:
+def find_user_name() -> str:
+    """The user of a container may have no passwd entry."""
     try:
         return getpass.getuser()
     except (KeyError, OSError):

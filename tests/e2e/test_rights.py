@@ -98,6 +98,7 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
     live.wait(lambda: all(live.resource(name).role == "Started" for name in ("borrowed", "stateful", "door", "hatch")))
     live.await_whole()
 
+    assert "disruption budgets" in live.hamgr("doctor").stdout
     crash_and_come_back(live)
     assert_that_kubernetes_was_told(live)
     pod = live.active_pod()["metadata"]["name"]

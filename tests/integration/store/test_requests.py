@@ -5,6 +5,7 @@ import threading
 import pytest
 from fixtures.waiting import wait_until
 
+from hamgr.cli.revisions import write
 from hamgr.store import (
     Deposed,
     EventLog,
@@ -147,3 +148,10 @@ def test_a_leader_that_leads_no_more_is_not_waited_for(store: Store, leadership:
     threading.Timer(0.3, leadership.resign).start()
     with pytest.raises(LeaderGone, match="had taken the request \\(trace\\) and is no longer the leader"):
         requests.wait(ticket, 60.0, while_led=True)
+
+
+def test_a_user_without_a_passwd_entry_applies_a_cluster_file(store, monkeypatch):
+    for name in ("LOGNAME", "USER", "LNAME", "USERNAME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr("os.getuid", lambda: 1_234_567)
+    assert write(store, None, "cluster: a", "release").by.startswith("unknown@")
