@@ -6,6 +6,7 @@ import pytest
 from fixtures.plain_workload import Shop
 
 from hamgr.cluster.config_copy import SECRET_NAME, read_copy
+from hamgr.cluster.state import TEMPLATES
 from hamgr.kube.objects import DEPLOYMENT, LABEL_SERVES, POD, SECRET, labels_of, name_of, uid_of
 from hamgr.kube.pods import is_ready
 
@@ -84,6 +85,7 @@ def test_a_leader_honors_a_release_that_was_made_without_it(shop, live, is_down)
         live.wait(lambda: shop.read_state() == shop.plain_state)
         live.wait(lambda: "shop" not in str(live.status().resources) and live.status().transition is None)
     assert (list_serving(shop), live.identity(), live.fences()) == (serving, other, fences)
+    assert live.store.get(f"{TEMPLATES}shop") is None
 
 
 @pytest.mark.parametrize("options", [(), ("--offline",)])

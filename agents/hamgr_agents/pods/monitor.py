@@ -61,7 +61,7 @@ class PodMonitor(PodBase):
         attributes = dict(answer.attributes)
         if ctx.interval_ms and answer.unprobed is not None:
             attributes[f"{UNPROBED}{ctx.name}"] = answer.unprobed or None
-        if ctx.interval_ms or answer.unreachable:
+        if answer.unreachable or (ctx.interval_ms and (answer.heard or answer.trouble)):
             attributes[f"{UNREACHABLE}{ctx.name}"] = answer.unreachable or None
         result = self._patience.judge(ctx, pod, judged, answer)
         if ctx.interval_ms and judged.state is PodState.READY and result.rc in RUNS:

@@ -19,6 +19,7 @@ from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import Finding, some_of
 from hamgr.cib import history
 from hamgr.cluster.pod_specs import Source
+from hamgr.cluster.state import TEMPLATES
 from hamgr.clusterfile.entries import remove_entries
 from hamgr.clusterfile.load import ClusterFile, ConfigError
 from hamgr.controller.apart import Submit
@@ -79,6 +80,7 @@ class GivenBack:
         return file
 
     def _forget(self, ids: set[str]) -> None:
+        self._leadership.fenced_txn(deletes=[TEMPLATES + name for name in ids])  # or a later adoption would start them
         states = self._parts.cluster_state
         for node in states.memberships:
             for name in ids:
