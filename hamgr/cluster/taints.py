@@ -15,8 +15,7 @@ from hamgr.cluster.node_rules import (
 )
 from hamgr.cluster.templates import spec_in
 from hamgr.cluster.tree import tree
-from hamgr.kube.fence_taint import FENCED
-from hamgr.kube.nodes import find_removal_taint
+from hamgr.kube.nodes import FENCED, find_removal_taint
 from hamgr.kube.objects import listed_in
 
 _UNSCHEDULABLE = "node.kubernetes.io/unschedulable"

@@ -5,7 +5,6 @@ Nothing here comes from a cache: what is read may become a proof.
 
 from __future__ import annotations
 
-from hamgr.kube.fence_taint import FENCED
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -21,6 +20,7 @@ from hamgr.kube.absent import is_absent
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import FENCED
 from hamgr.kube.objects import (
     DEPLOYMENT,
     LABEL_ROLE,

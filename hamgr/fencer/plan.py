@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from hamgr.fencer.protected import add_protected
-from hamgr.kube.fence_taint import FENCED
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from hamgr.fencer import observe
 from hamgr.fencer.level import LevelSpec, PlannedFence
 from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.protected import add_protected
 from hamgr.fencer.reasons import Reason
 from hamgr.fencer.records import Phase, Target
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import FENCED
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,9 @@ class Plan:
 def plan(kube: Kube, config: FencingConfig, cluster: str, target: Target, levels: Sequence[LevelConfig]) -> Plan:
     """Discover the target and lay out the levels. Raises KubeError; changes nothing."""
     found = observe.discover(kube, target, cluster)
-    planned = (PlannedFence(each, target, add_protected(kube, target, LEVELS[each.level], found), config) for each in levels)
+    planned = (
+        PlannedFence(each, target, add_protected(kube, target, LEVELS[each.level], found), config) for each in levels
+    )
     return Plan(target.node, tuple(map(level_plan, planned)))
 
 

@@ -7,8 +7,6 @@ either case none of the fenced pods may be left.
 
 from __future__ import annotations
 
-from hamgr.kube.fence_taint import FENCED, set_fence_taint
-from hamgr.kube.nodes import has_taint
 from collections.abc import Collection
 
 from hamgr.fencer import effects, observe
@@ -17,7 +15,9 @@ from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord
 from hamgr.fencer.seen import NodeSeen
 from hamgr.kube.errors import Conflict, Invalid, NotFound
+from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import NODE
 
 _ATTEMPTS = 5

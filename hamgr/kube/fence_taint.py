@@ -7,10 +7,9 @@ A crashed node stays Ready for most of a minute, so kube-scheduler would use it 
 from __future__ import annotations
 
 from hamgr.kube.gateway import Kube
-from hamgr.kube.nodes import taints
+from hamgr.kube.nodes import FENCED, taints
 from hamgr.kube.objects import NODE, Obj, name_of, revision_of, uid_of
 
-FENCED = "hamgr.io/fenced"
 FENCE_TAINT = {"key": FENCED, "effect": "NoSchedule"}
 
 

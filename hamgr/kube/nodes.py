@@ -13,6 +13,7 @@ from typing import Any
 from hamgr.kube.objects import LEASE, Kind, Obj, annotations_of, name_of, namespace_of
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
+FENCED = "hamgr.io/fenced"
 CLOUD_SHUTDOWN = "node.cloudprovider.kubernetes.io/shutdown"
 CSI_NODE_IDS = "csi.volume.kubernetes.io/nodeid"
 """By this annotation a kubelet names the CSI drivers that have registered with it (pkg/volume/csi/nodeinfomanager)."""
@@ -152,7 +153,8 @@ class LeaseAges:
 
 
 def get_restrictions(node: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the cordon and the taints in a Node's spec; empty if it has neither."""
+    """Return the cordon and the taints in a Node's spec, except hamgr's own; empty if it has neither."""
     spec = node.get("spec") or {}
-    found = {"unschedulable": bool(spec.get("unschedulable")), "taints": tuple(spec.get("taints") or ())}
+    foreign = tuple(taint for taint in spec.get("taints") or () if taint.get("key") != FENCED)
+    found = {"unschedulable": bool(spec.get("unschedulable")), "taints": foreign}
     return found if any(found.values()) else {}

@@ -16,8 +16,8 @@ from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.fence_taint import FENCE_TAINT, FENCED
-from hamgr.kube.nodes import drivers_of, has_taint, ready
+from hamgr.kube.fence_taint import FENCE_TAINT
+from hamgr.kube.nodes import FENCED, drivers_of, has_taint, ready
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     NODE,

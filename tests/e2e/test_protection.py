@@ -4,11 +4,12 @@ import json
 
 import pytest
 from fixtures.plain_workload import Shop
+from hamgr_sandbox import plane
 
 from hamgr.alerts.message import message_of
 from hamgr.daemon.metrics import cluster_metrics
-from hamgr.kube.fence_taint import FENCE_TAINT, FENCED
-from hamgr.kube.nodes import has_taint, ready
+from hamgr.kube.fence_taint import FENCE_TAINT
+from hamgr.kube.nodes import FENCED, has_taint, ready
 from hamgr.kube.objects import DEPLOYMENT, NODE, name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.web.cluster_map import rows
@@ -59,6 +60,7 @@ def test_a_fence_and_a_crash_appear_in_every_report(live, shop):
     live.wait(lambda: json.loads(shop.run("incident", "-o", "json"))["over"])
     (outage,) = (each for each in json.loads(shop.run("incident", "-o", "json"))["outages"] if each["resource"] == ID)
     assert outage["took_s"] > 0
+    assert "tainted" not in shop.run("incident")
     assert f"{node_of(pod)}: not Ready" in shop.run("why", shop.name)
     assert json.loads(shop.run("list", "instances", "-o", "json"))[0]["node"] == node
     assert [cell.text for cell in rows(live.status())[0].cells if cell.text] == ["ready"]
@@ -123,7 +125,7 @@ def test_a_dead_kubelet_beside_a_live_hamgrd(live, shop):
     with shop.writing():
         live.sandbox.kill_kubelet(node_of(pod), stay_down=True)
         await_move(shop, pod)
-    live.sandbox.start(f"kubelet@{node_of(pod)}")
+    live.sandbox.host(node_of(pod)).start_service(plane.NODE_AGENT)
 
 
 @pytest.mark.long

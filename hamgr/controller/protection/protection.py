@@ -15,7 +15,7 @@ from hamgr.controller.protection.outages import Outages
 from hamgr.controller.protection.stranded import StrandedWorkloads
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.doctor.protected import check_fencing
-from hamgr.kube.fence_taint import FENCED
+from hamgr.kube.nodes import FENCED
 from hamgr.kube.objects import listed_in, name_of
 from hamgr.kube.pods import node_of
 from hamgr.protection.catalog import Catalog

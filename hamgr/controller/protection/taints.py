@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from hamgr.cluster.memo import Memo
 from collections.abc import Collection
 from concurrent.futures import Future
 from functools import partial
@@ -10,13 +9,14 @@ from functools import partial
 import structlog
 
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.memo import Memo
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import KubeError
-from hamgr.kube.fence_taint import FENCED, set_fence_taint
+from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
-from hamgr.kube.nodes import has_taint, ready
+from hamgr.kube.nodes import FENCED, has_taint, ready
 from hamgr.kube.objects import NODE, Obj, name_of
 from hamgr.kube.volumes import in_use, volume_of
 from hamgr.protection.catalog import Catalog
@@ -56,7 +56,9 @@ class TaintSweeper:
         """Return a claim that the node has lost but may still mount. A new pod there would reuse that mount."""
         catalog, reported = self._catalog, set(in_use(node))
         held = {(each.namespace, claim) for each in catalog.list_placements(name_of(node)) for claim in each.claims}
-        disks = {(each.namespace, claim) for each in catalog.list_workloads() for claim in each.list_disks(catalog.cache)}
+        disks = {
+            (each.namespace, claim) for each in catalog.list_workloads() for claim in each.list_disks(catalog.cache)
+        }
         for namespace, claim in sorted(disks - held):
             if (pv := find_pv(catalog.cache, namespace, claim)) and csi_source(pv):
                 volume = volume_of(pv)

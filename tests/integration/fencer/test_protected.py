@@ -11,8 +11,7 @@ from hamgr.fencer.records import Confirmation, Outcome, Protected, Target, new_r
 from hamgr.fencer.runner import Run
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.kube.errors import Forbidden, Unavailable
-from hamgr.kube.fence_taint import FENCED
-from hamgr.kube.nodes import has_taint
+from hamgr.kube.nodes import FENCED, has_taint
 from hamgr.kube.objects import NODE, POD
 
 DATA, LOGS = (Protected(claim, "default", (claim,), ("owner",), ("n2",)) for claim in ("data", "logs"))
