@@ -1,7 +1,7 @@
 """Host crashes with protected workloads on a real Kubernetes.
 
-    python bench/protected.py twins [--runs 3]    # beside an adopted MariaDB on the same host, on slow storage
-    python bench/protected.py many [--runs 3]     # one key-value server on the host, then twenty
+python bench/protected.py twins [--runs 3]    # beside an adopted MariaDB on the same host, on slow storage
+python bench/protected.py many [--runs 3]     # one key-value server on the host, then twenty
 """
 
 from __future__ import annotations

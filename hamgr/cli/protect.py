@@ -93,7 +93,9 @@ def protect(
             click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
             if not diagnosis.passed:
                 raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
-            metadata = {"labels": PROTECTED} | ({"annotations": {ANNOTATION_REPLICAS: "true"}} if allow_replicas else {})
+            metadata = {"labels": PROTECTED} | (
+                {"annotations": {ANNOTATION_REPLICAS: "true"}} if allow_replicas else {}
+            )
             patch = Patch(kind, name_of(obj), namespace_of(obj), {"metadata": metadata})
             if dry_run:
                 click.echo(render_patches([patch]))

@@ -452,7 +452,11 @@ class _Reflector:
     def _watch(self) -> None:
         """One window of the watch. A server that says nothing past its end is taken for hung."""
         with self._kube.watch(
-            self._path, self._revision, window_s=self._window_s, silence_s=self._window_s + 5.0, label_selector=self._cache.label_selector
+            self._path,
+            self._revision,
+            window_s=self._window_s,
+            silence_s=self._window_s + 5.0,
+            label_selector=self._cache.label_selector,
         ) as stream:
             self._stream, self.trouble = stream, None
             self.streaming = not self._cache.stopping.is_set()

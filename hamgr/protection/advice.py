@@ -40,7 +40,9 @@ def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
 def _check_container(container: Obj) -> Iterator[tuple[str, str, Obj]]:
     started = " ".join([container.get("image", ""), *(container.get("command") or ()), *(container.get("args") or ())])
     if _SAFE_WRAPPER.search(started) and not (container.get("lifecycle") or {}).get("preStop"):
-        problem = "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
+        problem = (
+            "runs mysqld_safe, which ignores SIGTERM, so every stop waits out the grace period and ends in a crash"
+        )
         yield "ignores-sigterm", problem, {"lifecycle": {"preStop": {"exec": {"command": ["sh", "-c", _STOP_SERVER]}}}}
     for kind in ("startupProbe", "readinessProbe"):
         probe = container.get(kind) or {}

@@ -50,7 +50,9 @@ class StrandedWorkloads:
         parts, fences = self._parts, self._leader.fences
         power = make_current_judge(parts, self._catalog.cache).list_power_levels(node)
         is_ready = bool(ready(parts.observations.node_object(node) or {}))
-        due = select_due(describe_protected(parts, node), fences.last_of(node), is_ready=is_ready, has_power=bool(power))
+        due = select_due(
+            describe_protected(parts, node), fences.last_of(node), is_ready=is_ready, has_power=bool(power)
+        )
         if not due or not parts.cluster.options().fencing or fences.refusal(node):
             return False
         why = reason("stranded", workloads=", ".join(each.name for each in due), node=node)

@@ -33,7 +33,11 @@ def _summarize(event: Event) -> str:
         return f"the fence of {data['target']} by level {data['by_level']} has {data['outcome']}"
     if event.code == "operation" and event.level != "info":
         return f"the {data['task']} of {event.resource} on {event.node} reports a fault"
-    if event.code == "operation" and data["task"] in ("start", "promote") and data.get("purpose") not in (DISK, CLIENTS):
+    if (
+        event.code == "operation"
+        and data["task"] in ("start", "promote")
+        and data.get("purpose") not in (DISK, CLIENTS)
+    ):
         return f"{event.resource} is {'started' if data['task'] == 'start' else 'promoted'} on {event.node}"
     is_milestone = event.code in ("leader", WORKLOAD_UP) or (event.code, event.level) == ("node", "warning")
     return event.text if is_milestone else ""
