@@ -201,6 +201,11 @@ class NodeObservations:
             signs.append((beat_s, "its hamgrd's heartbeat"))
         return min(signs, default=None)
 
+    def measure_silence_s(self, node: str) -> float:
+        """Return for how long the node has been silent, or 0 without heartbeats: leases alone overestimate it."""
+        has_heartbeats = self._notice is not None and self._notice.lived_s_ago(node) is not None
+        return sign[0] if has_heartbeats and (sign := self.last_sign(node)) else 0.0
+
     def is_heard(self, node: str) -> bool:
         """Whether the node is a member, and its heartbeats come."""
         return node in self.members and self._notice is not None and self._notice.hears(node)

@@ -10,6 +10,7 @@ from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.parts import Parts
 from hamgr.planner.fence_cost import choose_wait_s
 
+_DETECTION_S = 2.0  # the wait begins this far into the silence, even if an election delays the verdict
 _BACK_S = 2.0  # a node that is heard for less than this does not get a new wait
 
 
@@ -52,7 +53,8 @@ class SilentNodes:
             return False
         if node not in self._silences:
             why = "moving its disks would take longer" if file.fencing.wait is None else "fencing.wait is set"
-            self._silences[node] = _Silence(now, f"node {node} is silent and gets {wait_s:g} s to return: {why}")
+            began = now - max(0.0, parts.observations.measure_silence_s(node) - _DETECTION_S)
+            self._silences[node] = _Silence(began, f"node {node} is silent and gets {wait_s:g} s to return: {why}")
             parts.recorder.emit("node_awaited", self._silences[node].text, level="warning", node=node, wait_s=wait_s)
         return now - self._silences[node].began < wait_s
 

@@ -128,6 +128,14 @@ def test_status_why_and_previews_use_the_same_times(monkeypatch):
     live = read_as_command(world)
     assert live.usual_ms()["database"] == 30_000
     monkeypatch.setattr(why, "target", lambda _ctx: None)
-    monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None, get={}.get))
     monkeypatch.setattr(why, "read_live", lambda _store: live)
     assert notice.text in " ".join(CliRunner().invoke(why.why, ["database"], catch_exceptions=False).output.split())
+
+
+@pytest.mark.parametrize(("silent_s", "left_s"), [(1.5, 4.5), (2, 4.5), (5, 1.5), (8, 0)])
+def test_an_election_does_not_add_to_the_wait(monkeypatch, silent_s, left_s):
+    world, node = serve("fencing: {wait: 4500ms}")
+    heard_at = world.time - silent_s
+    monkeypatch.setattr(world.observations, "measure_silence_s", lambda _node: world.time - heard_at)
+    assert time_until_fence(world, node) == pytest.approx(left_s)

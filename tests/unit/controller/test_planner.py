@@ -41,7 +41,7 @@ def lose(snapshot, node):
 def ask_why(world, monkeypatch, *arguments, findings=()):
     live = replace(read_as_command(world), status=StatusDoc("test", findings=findings))
     monkeypatch.setattr(why, "target", lambda _ctx: None)
-    monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None))
+    monkeypatch.setattr(why, "open_store", lambda _target: SimpleNamespace(close=lambda: None, get={}.get))
     monkeypatch.setattr(why, "read_live", lambda _store: live)
     return CliRunner().invoke(why.why, arguments, catch_exceptions=False).output
 
