@@ -21,6 +21,7 @@ from hamgr.controller.signals.leader_lease import LeaderLease
 from hamgr.controller.signals.status_map import StatusMap
 from hamgr.controller.stamping import Stamped, Stamping
 from hamgr.controller.standby.images import Images
+from hamgr.controller.upkeep.attachers import AttacherReplacement
 from hamgr.controller.upkeep.etcd_watch import EtcdWatch
 from hamgr.kube.gate import LeadersGate
 from hamgr.kube.objects import Obj
@@ -60,7 +61,8 @@ class Background:
         self._status_map = StatusMap(self.kube, settings.namespace, cluster, deps.store, lambda: leadership.last_write)
         self._lease = LeaderLease(self.kube, settings.namespace, cluster, leadership.node, self._token, deps.now)
         self.copier = Copier(self.kube, settings.namespace, deps.store)
-        self.chores: list[Chore] = [self.copier, EtcdWatch(deps.store.config, self.kube, deps.cache)]
+        self.attachers = AttacherReplacement(self.kube)
+        self.chores: list[Chore] = [self.copier, self.attachers, EtcdWatch(deps.store.config, self.kube, deps.cache)]
         self._source: ConfigMapSource | None = None
         if settings.config_map and self.kube is not None:
             place, events = settings.config_map, self.kube_events

@@ -24,7 +24,8 @@ class Chore(ABC):
         self.findings: tuple[Finding, ...] = ()
         self.notices: tuple[Finding, ...] = ()
         self.news: deque[tuple[str, str]] = deque()  # code and text of warnings that the session records as events
-        self._closed = threading.Event()
+        self._is_closed = False
+        self._woken = threading.Event()
 
     @abstractmethod
     def run_once(self) -> None:
@@ -33,12 +34,21 @@ class Chore(ABC):
     def begin(self) -> None:
         threading.Thread(target=self._repeat, name=type(self).__name__, daemon=True).start()
 
+    def wake(self) -> None:
+        """End the present pause."""
+        self._woken.set()
+
     def close(self) -> None:
-        self._closed.set()
+        self._is_closed = True
+        self.wake()
 
     def _repeat(self) -> None:
         last_error = ""
-        while not self._closed.wait(self.pause_s):
+        while True:
+            self._woken.wait(self.pause_s)
+            self._woken.clear()
+            if self._is_closed:
+                return
             try:
                 self.run_once()
                 last_error = ""

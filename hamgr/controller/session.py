@@ -15,6 +15,7 @@ from hamgr.cib.model import Footprint
 from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
+from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.state import STATE, TEMPLATES
 from hamgr.clusterfile.load import ConfigError, load_yaml
 from hamgr.controller.apart import Apart
@@ -328,7 +329,10 @@ class LeaderSession:
         if self._background.stamping.done:
             self._given_back.save(self._background.kube, self._background.inquiries.submit)
 
-    def _record_news(self) -> None:
+    def _tend_chores(self) -> None:
+        fencing = {record.target.node for record in self.fences_under_way}
+        down = ((node, state) for node, state in self._parts.cluster_state.memberships.items() if state not in UP)
+        self._background.attachers.note_lost(n for n, state in down if n in fencing or state is MembershipState.FENCED)
         for chore in self._background.chores:
             while chore.news:
                 self._parts.recorder.emit(*chore.news.popleft(), level="warning")
@@ -355,7 +359,7 @@ class LeaderSession:
             self._advance_protection,
             *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._checkup.advance,
-            self._record_news,
+            self._tend_chores,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=news),
             self._requests.send_held_answers,
@@ -375,7 +379,8 @@ class LeaderSession:
         if self._protection is None or not self._protection.is_needed:
             return
         self._namespaces |= self._protection.namespaces
-        if parts.cluster.file is None and not self._has_file:
+        is_lost = bool(parts.cluster_state.homes)  # the default file would stop the resources of a deleted one
+        if parts.cluster.file is None and not self._has_file and not is_lost:
             text, agents = make_default_text(parts.cluster_name), self._deps.registry.specs()
             self._leader.configure(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
             parts.transitions.reschedule("a workload is protected")
@@ -492,7 +497,7 @@ class LeaderSession:
             return
         self._reporter.trouble = ""
         self._reporter.applied(applied)
-        self._background.copier.note_change()
+        self._background.copier.wake()
         self._leader.configure(file)
         self._namespaces |= self._parts.cluster.namespaces
         if self._deps.alerts is not None:

@@ -133,7 +133,8 @@ def check_attachers(facts: Facts) -> Iterator[Finding]:
         if not others and any(configured.name == node for configured in facts.cib.nodes):
             text = (
                 f"CSI attacher {name} runs only on {node}. If that node dies, its databases stay down until Kubernetes "
-                "replaces the attacher, about 6 minutes later. Run two replicas on different nodes"
+                "replaces the attacher, about 6 minutes later. Run two replicas on different nodes, or let hamgr "
+                "replace it: that needs its --leader-election, and the chart's value `replaceAttacher=true`"
             )
             yield Finding("single-attacher", text, node=node)
 

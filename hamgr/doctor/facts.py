@@ -14,6 +14,7 @@ from hamgr.cluster.pod_specs import Source, claims_used, pod_spec
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
+from hamgr.kube.attachers import NAMESPACE, RIGHT_TO_REPLACE, is_replaceable, list_attachers
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -21,7 +22,6 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import (
     CSI_DRIVER,
     NODE,
-    POD,
     PV,
     PVC,
     Kind,
@@ -62,13 +62,12 @@ def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
 
 
 def _find_attachers(kube: Kube) -> dict[str, frozenset[str]]:
-    """The cloud drivers install into kube-system, unless the provider runs them outside the cluster."""
+    """Leave out those that hamgr would replace."""
     nodes: dict[str, frozenset[str]] = defaultdict(frozenset)
-    for page in kube.pages(POD.collection("kube-system")):
-        for pod in filter(is_ready, page.items):
-            if any("attacher" in container["image"] + container["name"] for container in pod["spec"]["containers"]):
-                owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
-                nodes[f"kube-system/{owner['name']}"] |= {node_of(pod)}
+    for pod in filter(is_ready, list_attachers(kube)):
+        if not is_replaceable(pod) or find_missing(kube, [RIGHT_TO_REPLACE]):
+            owner, *_ = (*listed_in(pod["metadata"], "ownerReferences"), pod["metadata"])
+            nodes[f"{NAMESPACE}/{owner['name']}"] |= {node_of(pod)}
     return dict(nodes)
 
 

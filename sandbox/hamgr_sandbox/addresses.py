@@ -73,6 +73,11 @@ class AddressPlan:
         return str(self._base + 129)
 
     @property
+    def dns_service(self) -> str:
+        """The cluster IP of DNS, where that runs in pods."""
+        return str(self._base + 138)
+
+    @property
     def balancers(self) -> tuple[str, str]:
         """First and last address for Services of type LoadBalancer."""
         return str(self._base + _BALANCERS_FROM), str(self._base + _BALANCERS_TO)

@@ -10,19 +10,22 @@ import argparse
 import asyncio
 import json
 import logging
+import socket
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from hamgr_sandbox.client import ApiError, Client, Informer, KubeconfigError, Object, Unreachable
+from hamgr_sandbox.client import ApiError, Client, Informer, KubeconfigError, Object, Unreachable, load_kubeconfig
 from hamgr_sandbox.controllers import fitting
 from hamgr_sandbox.controllers.events import timestamp
 from hamgr_sandbox.controllers.objects import quantity
 from hamgr_sandbox.disks import DRIVER, DiskError, DiskStore
+from hamgr_sandbox.election import Election
 from hamgr_sandbox.provisioner import Provisioner
 from hamgr_sandbox.snapshotter import Snapshotter
+from hamgr_sandbox.storage_api import RemoteDisks, start_server
 
 log = logging.getLogger(__name__)
 
@@ -31,6 +34,7 @@ FINALIZER = "external-attacher/" + DRIVER.replace(".", "-")
 HANDLE_ANNOTATION = f"{DRIVER}/volume-handle"
 ATTACHMENTS = "/apis/storage.k8s.io/v1/volumeattachments"
 FAULTS_FILE = "attacher-faults.json"
+_LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/attacher"
 _DEFAULT_SIZE = 1 << 30
 _RETRY_FIRST_S, _RETRY_LAST_S = 1.0, 300.0
 _FAULT_LOOK_S = 0.1
@@ -248,15 +252,33 @@ async def _first_of(event: asyncio.Event, seconds: float) -> None:
         pass
 
 
-async def serve(kubeconfig: Path | None, disks: Path, latencies: Latencies) -> None:
-    """Run the driver's parts over the store in ``disks`` until cancelled. Raises KubeconfigError, DiskError."""
+async def serve(kubeconfig: Path | None, disks: Path, latencies: Latencies, storage_api: str = "") -> None:
+    """Run the driver's parts over the store in ``disks`` until cancelled. Raises KubeconfigError, DiskError.
+
+    storage_api: the address at which to serve the disks to an attacher in a pod, instead of running one here.
+    """
     store = DiskStore(disks)
     # Each operation that hangs in the storage holds a thread; they must not keep the other disks waiting.
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_STORAGE_THREADS))
     async with Client.from_kubeconfig(kubeconfig) as client, asyncio.TaskGroup() as group:
-        group.create_task(Attacher(client, store, latencies, lambda: read_faults(disks)).run())
+        if storage_api:
+            await start_server(store, storage_api, load_kubeconfig(kubeconfig).token)
+        else:
+            group.create_task(Attacher(client, store, latencies, lambda: read_faults(disks)).run())
         group.create_task(Provisioner(client, store).run())
         group.create_task(Snapshotter(client, store).run())
+
+
+async def serve_in_pod(kubeconfig: Path | None, disks: Path, latencies: Latencies, storage_api: str) -> None:
+    """Run the attacher alone, for as long as this pod holds the Lease."""
+    remote = RemoteDisks(storage_api, load_kubeconfig(kubeconfig).token)
+    async with Client.from_kubeconfig(kubeconfig) as client, asyncio.TaskGroup() as group:
+        election = Election(client, _LEASE, socket.gethostname())
+        log.info("waiting for the lease")
+        await election.acquire()
+        log.info("leading")
+        group.create_task(election.renew())
+        group.create_task(Attacher(client, remote, latencies, lambda: read_faults(disks)).run())
 
 
 def main() -> int:
@@ -266,10 +288,14 @@ def main() -> int:
     parser.add_argument("--disks", type=Path, required=True, help="the DiskStore's directory")
     parser.add_argument("--attach-latency", type=float, default=usual.attach_s, metavar="SECONDS")
     parser.add_argument("--detach-latency", type=float, default=usual.detach_s, metavar="SECONDS")
+    parser.add_argument("--storage-api", default="", metavar="ADDRESS", help="serve the disks to a pod from there")
+    parser.add_argument("--leader-election", action="store_true", help="be that pod")
     options = parser.parse_args()
+    run = serve_in_pod if options.leader_election else serve
+    latencies = Latencies(options.attach_latency, options.detach_latency)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     try:
-        asyncio.run(serve(options.kubeconfig, options.disks, Latencies(options.attach_latency, options.detach_latency)))
+        asyncio.run(run(options.kubeconfig, options.disks, latencies, options.storage_api))
     except KubeconfigError as error:
         parser.exit(78, f"{error}\n")
     except (DiskError, Unreachable) as error:

@@ -37,6 +37,8 @@ def check(options: Options) -> None:
         raise SandboxError(f"unknown back end {options.kubernetes!r}: choose {' or '.join(BACK_ENDS)}", Exit.USAGE)
     if (options.classic or options.has_executor) and os.geteuid():
         raise SandboxError("local resources need root, for addresses and mounts", Exit.NO_PERMISSION)
+    if options.system_pods and not options.real:
+        raise SandboxError("--system-pods needs --kubernetes real", Exit.USAGE)
     if options.real:
         if options.kubeconfig:
             raise SandboxError("--kubernetes real starts its own cluster: leave out --kubeconfig", Exit.USAGE)

@@ -97,6 +97,7 @@ def _open(directory: Path, options: Options | None = None) -> Any:
 )
 @click.option("--zones", metavar="ZONE,...", help="Zones of n1, n2, ... (disks of class sandbox-zonal are in one).")
 @click.option("--hamgrd/--no-hamgrd", default=True, help="Run hamgrd on each node.")
+@click.option("--system-pods", is_flag=True, help="Run DNS and the attacher as pods (real Kubernetes only).")
 @click.option("--controllers-arg", multiple=True, metavar="ARG", help="Pass on to the controllers (repeatable).")
 @click.option("--node-arg", multiple=True, metavar="ARG", help="Pass on to the node agents (repeatable).")
 @_command
@@ -113,6 +114,7 @@ def up(
     hamgrd: bool,
     controllers_arg: tuple[str, ...],
     node_arg: tuple[str, ...],
+    system_pods: bool = False,
 ) -> None:
     """Start a sandbox; returns when it is ready for use."""
     options = Options(
@@ -127,6 +129,7 @@ def up(
         zones=tuple(zones.split(",")) if zones else (),
         controllers_args=controllers_arg,
         node_args=node_arg,
+        system_pods=system_pods,
     )
     started = time.monotonic()
     opened = _open(directory, options)

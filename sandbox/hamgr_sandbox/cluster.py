@@ -28,6 +28,7 @@ from hamgr_sandbox.network import Direction, NetworkError, Peer
 from hamgr_sandbox.programs import ControlPlane, all_machines, control_machine, log_file, switch_machine
 from hamgr_sandbox.readiness import Readiness
 from hamgr_sandbox.real.control import grant_hamgrd_rights
+from hamgr_sandbox.real.system_pods import install_system_pods
 from hamgr_sandbox.status import Status, look
 
 _RUNTIME_AT = "runtime@"
@@ -150,6 +151,8 @@ class Sandbox:
             Readiness(self.layout, record).wait_for_control_plane(_REAL_READY_TIMEOUT_S)
             if record.options.hamgrd:
                 grant_hamgrd_rights(self.layout)
+            if record.options.system_pods:
+                install_system_pods(self.layout, record, plane.list_attacher_arguments(self.layout, record))
 
     def _ready_timeout_s(self) -> float:
         return _REAL_READY_TIMEOUT_S if self.record.options.real else READY_TIMEOUT_S

@@ -61,21 +61,21 @@ def api_service(layout: Layout, address: str, port: int, logs: Path, more: Seque
     return _python(API_SERVER, arguments, logs, restart_s=None)
 
 
+def list_attacher_arguments(layout: Layout, record: Record) -> list[str]:
+    return [
+        f"--kubeconfig={record.kubeconfig}",
+        f"--disks={layout.disks}",
+        f"--attach-latency={record.options.attach_latency_s}",
+        f"--detach-latency={record.options.detach_latency_s}",
+        *([f"--storage-api={record.plan.host}"] if record.options.system_pods else []),
+    ]
+
+
 def storage_services(layout: Layout, record: Record, logs: Path) -> list[Service]:
     """What joins any cluster: the disks' attacher and the load balancers."""
-    options = record.options
     first, last = record.plan.balancers
     return [
-        _python(
-            ATTACHER,
-            [
-                f"--kubeconfig={record.kubeconfig}",
-                f"--disks={layout.disks}",
-                f"--attach-latency={options.attach_latency_s}",
-                f"--detach-latency={options.detach_latency_s}",
-            ],
-            logs,
-        ),
+        _python(ATTACHER, list_attacher_arguments(layout, record), logs),
         _python(BALANCER, [f"--kubeconfig={record.kubeconfig}", f"--addresses={first}-{last}"], logs),
     ]
 

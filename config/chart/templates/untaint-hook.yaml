@@ -42,6 +42,7 @@ spec:
       serviceAccountName: {{ $name }}
       restartPolicy: Never
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      affinity: {{- include "hamgr.nodeAffinity" . | nindent 8 }}
       tolerations: {{ toJson (.Values.etcd.tolerations | default list) }}
       containers:
         - name: untaint

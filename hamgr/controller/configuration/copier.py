@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from hamgr.api.status import Finding
 from hamgr.cluster.config_copy import SECRET_NAME, make_copy, read_copy
 from hamgr.controller.chore import Chore
@@ -13,24 +11,21 @@ from hamgr.kube.objects import SECRET, revision_of
 from hamgr.store.revisions import current, history
 from hamgr.store.store import Store
 
+_AGAIN_S = 1.0
 _VERIFY_EVERY_S = 120.0
 
 
 class Copier(Chore):
-    pause_s = 1.0
+    """Must be woken when the cluster file changes."""
 
     def __init__(self, kube: Kube | None, namespace: str, store: Store) -> None:
         super().__init__()
         self._kube, self._namespace, self._store = kube, namespace, store
-        self._changes, self._copied, self._due_at = 0, 0, 0.0
-
-    def note_change(self) -> None:
-        self._changes += 1
 
     def run_once(self) -> None:
-        changes = self._changes
-        if self._kube is None or (changes == self._copied and time.monotonic() < self._due_at):
+        if self._kube is None:
             return
+        self.pause_s = _AGAIN_S
         try:
             self._save(self._kube)
             self.notices = ()
@@ -40,7 +35,7 @@ class Copier(Chore):
                 f"({error.reason}). Upgrade the chart, or apply config/rbac.yaml of this version"
             )
             self.notices = (Finding("configuration-not-copied", text),)
-        self._copied, self._due_at = changes, time.monotonic() + _VERIFY_EVERY_S
+        self.pause_s = _VERIFY_EVERY_S
 
     def _save(self, kube: Kube) -> None:
         if (revision := current(self._store)) is None or not revision.text:

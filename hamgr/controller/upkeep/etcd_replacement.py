@@ -116,10 +116,10 @@ class MemberReplacement:
     def _find_reason_to_wait(self, place: _Place, delay_s: float) -> str:
         pods = {one: self._cache.get(POD, one.pod, one.namespace) for one in self._places.values()}
         pod, others = pods.pop(place), list(filter(None, pods.values()))
-        if pod is None or is_ready(pod):
+        node = self._cache.get(NODE, node_of(pod)) if pod else None
+        if pod is None or (node and is_ready(pod)):
             self._situation = None
             return f"Check pod {place.namespace}/{place.pod} and the network to it"
-        node = self._cache.get(NODE, node_of(pod))
         is_stranded = bool(node_of(pod)) and not (node and ready(node))
         has_room = self._has_room(pod, others)
         if (situation := (uid_of(pod), is_stranded, is_stranded or has_room)) != self._situation:

@@ -55,12 +55,15 @@ class Layer:
                 self.add_installed(library)
 
     def add_copyrights(self) -> None:
-        """Add the copyright file of each Debian package that the layer has a file of."""
+        """Add the copyright file of each Debian package that the layer has a file of, and its status for scanners."""
         files = [str(source) for _, source in self._entries.values() if isinstance(source, Path)]
         # dpkg knows some files by their path from before /bin and /lib moved below /usr.
         names = [name for file in files if file.startswith("/usr/") for name in (file, file.removeprefix("/usr"))]
         for package in set(re.findall(r"^([-+.a-z0-9]+)[:,]", _query_dpkg("--search", *names), re.MULTILINE)):
             self.add_installed(Path("/usr/share/doc", package, "copyright"))
+            self.add_text(Path("/var/lib/dpkg/status.d", package), _query_dpkg("--status", package))
+        for name in ("/etc/os-release", "/etc/debian_version"):
+            self.add_installed(Path(name))
 
     def add_installed(self, path: Path) -> None:
         """Add a file at its own path, with each symbolic link on the way to it."""

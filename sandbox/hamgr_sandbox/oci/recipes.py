@@ -1,6 +1,7 @@
 """The contents of each image."""
 
 import importlib.util
+import shutil
 import sys
 import sysconfig
 from collections.abc import Mapping
@@ -94,6 +95,28 @@ def _build_etcd() -> Layer:
     layer, binary = Layer(), find_etcd().path
     layer.add_file(Path("/usr/local/bin/etcd"), binary)
     layer.add_libraries([binary])
+    layer.add_programs(filter(None, [shutil.which("etcdctl")]))
+    return layer
+
+
+def make_program_recipe(binary: Path) -> Recipe:
+    """Return the recipe of an image that runs one program."""
+
+    def build() -> Layer:
+        layer = Layer()
+        layer.add_file(Path("/usr/local/bin", binary.name), binary)
+        layer.add_libraries([binary])
+        return layer
+
+    return Recipe((_build_shell, build), (binary.name,))
+
+
+def _build_attacher() -> Layer:
+    layer, site, aiohttp = Layer(), Path("/opt/attacher"), metadata.distribution("aiohttp")
+    for distribution in (aiohttp, metadata.distribution("pyyaml"), *_find_dependencies(aiohttp)):
+        _add_distribution(layer, site, distribution)
+    for package in ("hamgr", "hamgr_sandbox"):
+        layer.add_tree(site / package, Path(importlib.import_module(package).__path__[0]))
     return layer
 
 
@@ -156,6 +179,11 @@ RECIPES: Mapping[str, Recipe] = {
     "postgres": Recipe((_build_shell, _build_postgres), command=("sh",)),
     "mariadb": _MARIADB,
     "mariadb-safe": replace(_MARIADB, env={"MARIADB_LAUNCHER": "mysqld_safe"}),
+    "attacher": Recipe(
+        (_build_shell, _build_python, _build_attacher),
+        ("python3", "-m", "hamgr_sandbox.attacher"),
+        env={"PYTHONPATH": "/opt/attacher"},
+    ),
     "hamgr": Recipe(
         (_build_shell, _build_python, _build_hamgr),
         ("hamgrd",),

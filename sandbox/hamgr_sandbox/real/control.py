@@ -57,7 +57,8 @@ def grant_hamgrd_rights(layout: Layout) -> None:
 def prepare_services(layout: Layout, record: Record, logs: Path) -> list[Service]:
     """Write the control plane's settings and return its programs."""
     home, address, tls = layout.control, record.plan.host, CertificateFiles(layout.tls)
-    (home / "Corefile").write_text(_COREFILE.format(address=address, kubeconfig=layout.kubeconfig))
+    dns_address = "0.0.0.0" if record.options.system_pods else address
+    (home / "Corefile").write_text(_COREFILE.format(address=dns_address, kubeconfig=layout.kubeconfig))
     # Kubernetes has its own etcd, so that a fault of hamgr's etcd leaves the API server running.
     etcd = EtcdMember("kube-etcd", address, free_port(address, 2479), free_port(address, 2480))
     commands = {
@@ -85,6 +86,8 @@ def prepare_services(layout: Layout, record: Record, logs: Path) -> list[Service
             *(address, str(REGISTRY_PORT), str(home / "images")),
         ],
     }
+    if record.options.system_pods:
+        del commands["dns"]
     stay_down = (etcd.name, "apiserver")
     return [
         Service(name, command, str(logs / f"{name}.log"), {"NO_PROXY": "*"}, None if name in stay_down else 1.0)

@@ -103,7 +103,7 @@ def _kubelet_settings(layout: Layout, record: Record, name: str) -> dict[str, ob
         "authentication": {"x509": {"clientCAFile": str(tls.authority)}},
         "tlsCertFile": str(tls.server),
         "tlsPrivateKeyFile": str(tls.server),
-        "clusterDNS": [record.plan.host],
+        "clusterDNS": [record.plan.dns_service if record.options.system_pods else record.plan.host],
         "clusterDomain": "cluster.local",
         "resolvConf": "",
         "podLogsDir": str(KUBELET_DIR / "logs"),

@@ -9,21 +9,23 @@ from pathlib import Path
 from aiohttp import web
 
 from hamgr_sandbox.oci.layer import BuildError
-from hamgr_sandbox.oci.recipes import RECIPES
+from hamgr_sandbox.oci.recipes import RECIPES, make_program_recipe
 from hamgr_sandbox.oci.store import MANIFEST_TYPE, ImageStore
+from hamgr_sandbox.real.tools import find_program
 
 
 def create_app(store: ImageStore) -> web.Application:
     """Return the pull routes of the OCI distribution API."""
     digests: dict[str, str] = {}
+    recipes = {**RECIPES, "coredns": make_program_recipe(Path(find_program("coredns")))}
 
     async def get_manifest(request: web.Request) -> web.StreamResponse:
         name = request.match_info["name"].rpartition("/")[2]
-        if name not in RECIPES:
+        if name not in recipes:
             raise web.HTTPNotFound
         if name not in digests:
             try:
-                digests[name] = store.build(RECIPES[name])["digest"]
+                digests[name] = store.build(recipes[name])["digest"]
             except BuildError as error:
                 raise web.HTTPInternalServerError(reason=f"cannot build {name}: {error}") from error
         headers = {"Content-Type": MANIFEST_TYPE, "Docker-Content-Digest": digests[name]}

@@ -1,0 +1,30 @@
+"""Finds the pods that run a CSI attacher. Cloud drivers put them in kube-system, or outside the cluster."""
+
+from __future__ import annotations
+
+import re
+
+from hamgr.kube.gateway import Kube
+from hamgr.kube.objects import POD, Obj, listed_in
+from hamgr.kube.rights import Right
+
+NAMESPACE = "kube-system"
+RIGHT_TO_REPLACE = Right("delete", "pods", "", NAMESPACE)
+_ELECTS = re.compile(r"--?leader-election(=(true|t|1))?", re.IGNORECASE)
+
+
+def list_attachers(kube: Kube, node: str = "") -> list[Obj]:
+    """Return those on one node, or on all. Raises KubeError."""
+    pages = kube.pages(POD.collection(NAMESPACE), **({"field_selector": f"spec.nodeName={node}"} if node else {}))
+    return [pod for page in pages for pod in page.items if _list_containers(pod)]
+
+
+def is_replaceable(pod: Obj) -> bool:
+    """Return whether a controller would start it elsewhere, and a leader election keeps two from working at once."""
+    owners = {owner.get("kind") for owner in listed_in(pod["metadata"], "ownerReferences")}
+    commands = ((*one.get("command", ()), *one.get("args", ())) for one in _list_containers(pod))
+    return bool(owners & {"ReplicaSet", "StatefulSet"}) and all(any(map(_ELECTS.fullmatch, c)) for c in commands)
+
+
+def _list_containers(pod: Obj) -> list[Obj]:
+    return [one for one in pod["spec"]["containers"] if "attacher" in one["image"] + one["name"]]
