@@ -164,7 +164,7 @@ demo-vm: setup-vm ## the same as `make demo SET=vm`: a libvirt guest is migrated
 	@$(BIN)/python -m hamgr_sandbox.classic.vm.demo $(DEMO_ARGS)
 
 setup-local-examples: setup-tests setup-vm
-	@tools/setup corosync:corosync pacemakerd:pacemaker ping:iputils-ping pg_ctlcluster:postgresql /usr/lib/ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf
+	@tools/setup corosync:corosync pacemakerd:pacemaker ping:iputils-ping xmllint:libxml2-utils pg_ctlcluster:postgresql /usr/lib/ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf
 
 test-local-examples: setup-local-examples ## run the examples for libvirt, PostgreSQL, ping and systemd, and a cut-over from Pacemaker (root)
 	$(BIN)/pytest tests/e2e/local_examples $(PYTEST_ARGS)

@@ -82,3 +82,4 @@ kubernetes:
 #   init-dir: /etc/init.d
 #   runtime-dir: /run/hamgr-execd
 #   state-dir: /var/lib/hamgr-execd
+#   environment: {}              # more variables for OCF agents, such as HA_debug: 1

@@ -6,14 +6,16 @@ import re
 
 from hamgr.cib.model import Agent, Footprint
 
-LOCAL_NAME = r"(ocf:(?!hamgr:)\w[\w.-]*|lsb|systemd):\w[\w.@\\-]*"
+LOCAL_NAME = r"(ocf:(?!hamgr:)\w[\w.-]*|lsb|service|systemd):\w[\w.@\\-]*"
 MAX_OVERLAP = "hamgr_max_overlap"
 """A parameter of IPaddr2 that hamgr reads itself: how long the address may outlast the fence of its node's disks."""
 ADDRESS_AGENT = "ocf:heartbeat:IPaddr2"
 
 
 def is_local(agent: Agent) -> bool:
-    return agent.standard in ("lsb", "systemd") or (agent.standard == "ocf" and agent.provider not in ("", "hamgr"))
+    return agent.standard in ("lsb", "service", "systemd") or (
+        agent.standard == "ocf" and agent.provider not in ("", "hamgr")
+    )
 
 
 def is_local_name(name: str) -> bool:

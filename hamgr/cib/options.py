@@ -62,7 +62,9 @@ def _table(*options: Option) -> Mapping[str, Option]:
 
 _NO_CONTROLLER_TIMES = "etcd elects the leader; its timeouts are set under `times` in hamgrd.yaml"
 _NO_SERIES = "hamgr writes no scheduler input files; use `hamgr simulate --live`"
-_NO_SHUTDOWN = "stopping hamgrd on a node stops none of its instances; `hamgr standby NODE` empties a node"
+_NO_SHUTDOWN = (
+    "a node that has shut down holds no resources back, and hamgr-resources.service limits the time of a shutdown"
+)
 _NO_REMOTE = "hamgr has no remote nodes and no guest nodes"
 
 HEALTH_STRATEGIES: Mapping[str, Mapping[str, str] | None] = {
@@ -98,7 +100,7 @@ CLUSTER = _table(
     Option("load-threshold", TEXT, why_not="hamgr does not measure the load of nodes; `node-action-limit` and `batch-limit` hold actions back"),
     Option("maintenance-mode", BOOLEAN, "false", SCHEDULER, "Whether hamgr stops managing and monitoring all resources."),
     Option("migration-limit", INTEGER, "-1", TRANSITIONS, "Maximum number of concurrent live migrations from or to one node; below 1: unlimited."),
-    Option("no-quorum-policy", "stop|freeze|ignore|demote|suicide|fence", "stop", SCHEDULER, "What happens to resources when the cluster has no quorum.", why_not="without etcd's quorum there is no leader, so nothing is started or stopped, whatever this says; nodes that are cut off stop their instances by `self-fencing` of hamgrd.yaml"),
+    Option("no-quorum-policy", "stop|freeze|ignore|demote|suicide|fence", "stop", SCHEDULER, "What a node does with its local resources while it cannot reach etcd, but only if the cluster file sets this option. Pods are stopped by `self-fencing` instead."),
     Option("node-action-limit", INTEGER, "0", TRANSITIONS, "Maximum number of concurrent actions of a transition on one node; below 1: unlimited."),
     Option("node-health-base", SCORE, "0", SCHEDULER, "A node's base health score, to which its health attributes are added (strategy progressive)."),
     Option("node-health-green", COLOR, "0", SCHEDULER, "The score of `green` in a health attribute (strategies progressive and custom)."),

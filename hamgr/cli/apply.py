@@ -12,12 +12,11 @@ from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckDisks
 from hamgr.cli.carry_out import order_options
 from hamgr.cli.change import Change, check_file, put_in_force
-from hamgr.cli.checks import check_disks, notes
-from hamgr.cli.cluster_file import name_of, problems_in, read_cluster_file, read_text
+from hamgr.cli.checks import notes
+from hamgr.cli.cluster_file import name_of, problems_in, read_text
 from hamgr.cli.connection import Target, fence_programs, open_store, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.leader_client import ask
-from hamgr.cli.local_agents import check_local_parameters, check_proofs
 from hamgr.clusterfile.load import ClusterFile
 
 if TYPE_CHECKING:
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 @click.option(
     "--ask-agents",
     is_flag=True,
-    help="Also validate parameters against the metadata of this machine's fence agents and OCF agents.",
+    help="Also validate parameters against the metadata of this machine's fence agents.",
 )
 @click.option(
     "--ask-cluster",
@@ -39,12 +38,10 @@ if TYPE_CHECKING:
 @click.option("--show", is_flag=True, help="Also list each resource's operations, with defaults filled in.")
 @click.pass_context
 def verify(ctx: click.Context, file: Path, ask_agents: bool, ask_cluster: bool, show: bool) -> int:
-    """Check a cluster file without changing anything, and without running anything that it names."""
-    cluster_file, text = read_cluster_file(file)
-    check_disks(cluster_file, file)
-    check_proofs(cluster_file, file)
+    """Check a cluster file as `apply` does, without changing anything. Installed OCF agents print their metadata."""
+    text = read_text(file)
+    cluster_file = check_file(Change(text, name_of(file)))
     asked = check_agents(cluster_file, file, fence_programs(target(ctx))) if ask_agents else []
-    asked += check_local_parameters(cluster_file, file) if ask_agents else []
     asked += check_cluster(text, file, target(ctx)) if ask_cluster else []
     for note in (*asked, *notes(cluster_file)):
         click.echo(note, err=True)

@@ -12,7 +12,6 @@ from hamgr.cib.local_agents import is_local
 from hamgr.cib.roles import PROMOTED
 from hamgr.cli.cluster_file import problems_in
 from hamgr.cli.exits import CommandError
-from hamgr.cluster.local_proofs import find_unprovable
 from hamgr.cluster.tree import flatten, inherit_meta, list_ancestry, primitives
 from hamgr.clusterfile.agents import name_of
 from hamgr.clusterfile.load import ClusterFile
@@ -20,12 +19,6 @@ from hamgr.local.catalog import Catalog, NoMetadata
 from hamgr.local.validation import check_operations, check_parameters
 
 _ADD_MONITOR = "add `operations: {monitor: {}}`"
-
-
-def check_proofs(cluster_file: ClusterFile, file: Path) -> None:
-    """Raises CommandError if nothing could prove an address or a process gone."""
-    if problems := list(find_unprovable(cluster_file)):
-        raise CommandError(problems_in(file, problems), Exit.CONFIG)
 
 
 def check_local_parameters(cluster_file: ClusterFile, file: Path) -> list[str]:
@@ -36,7 +29,8 @@ def check_local_parameters(cluster_file: ClusterFile, file: Path) -> list[str]:
         inherited = (nvset for each in list_ancestry(cib, primitive.id)[1:] for nvset in getattr(each, "params", ()))
         try:
             metadata = read_metadata(name_of(primitive.agent))
-            found = list(check_parameters(metadata, flatten((*primitive.params, *inherited))))
+            read = Catalog().list_read_parameters(metadata.name)
+            found = list(check_parameters(metadata, flatten((*primitive.params, *inherited)), read))
             found += check_operations(metadata, (op.name for op in primitive.ops))
             problems += [f"resource {primitive.id}: {problem}" for problem in found]
         except NoMetadata as error:
@@ -54,3 +48,12 @@ def list_unmonitored(cluster_file: ClusterFile) -> Iterator[str]:
             yield f"resource {each.id} has no monitor, so its failure would go unnoticed: {_ADD_MONITOR}"
         if is_true(inherit_meta(cib, each.id).get("promotable")) and roles.isdisjoint((PROMOTED, "Master")):
             yield f"resource {each.id} is not monitored while promoted: add a monitor with `role: Promoted`"
+
+
+def list_unfenced_drbd(cluster_file: ClusterFile) -> Iterator[str]:
+    for each in primitives(cluster_file.to_live_cib()):
+        if name_of(each.agent) == "ocf:linbit:drbd":
+            yield (
+                f"resource {each.id}: hamgr does not support DRBD's crm-fence-peer handler. If replication breaks and "
+                "the primary then fails, the stale copy can be promoted, which loses acknowledged writes"
+            )

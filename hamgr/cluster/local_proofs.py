@@ -11,7 +11,7 @@ from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.local_agents import ADDRESS_AGENT, MAX_OVERLAP, is_local
-from hamgr.cib.model import Cib, Colocation, Primitive, Started
+from hamgr.cib.model import Cib, Colocation, NodeState, Primitive, Started
 from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.ties import in_line_with
@@ -40,6 +40,11 @@ def list_needing_node_off(cib: Cib, node: str, *, has_executor: bool) -> tuple[s
     recorded = filter(history.may_run, history.node_state(cib, node).resources)
     names = {each.id for each in possible if needs_node_off(each)}
     return tuple(sorted(names | {each.id for each in recorded if needs_node_off(each.started or Started(each.agent))}))
+
+
+def list_unstopped(state: NodeState) -> list[str]:
+    """Return the instances that may run on a node, by its records. A fence device runs nothing there."""
+    return [entry.id for entry in state.resources if entry.agent.standard != "stonith" and history.may_run(entry)]
 
 
 def find_unprovable(file: ClusterFile) -> Iterator[str]:

@@ -25,6 +25,8 @@ class MembershipState(StrEnum):
     """It was alive and then fell silent: unclean until fenced or back."""
     FENCED = "fenced"
     """Fenced with a proof, and not back yet."""
+    OFFLINE = "offline"
+    """It stopped all resources and then both daemons, so it needs no fence."""
 
 
 UP = frozenset({MembershipState.MEMBER, MembershipState.KUBELET})
@@ -36,6 +38,7 @@ TEXTS = {
     MembershipState.KUBELET: "node {node} is alive according to its kubelet or executor; no hamgrd runs there",
     MembershipState.LOST: "node {node} fell silent",
     MembershipState.FENCED: "node {node} is fenced",
+    MembershipState.OFFLINE: "node {node} has shut down cleanly",
 }
 BECAME = {MembershipState.MEMBER: "a member", MembershipState.KUBELET: "alive without hamgrd"}
 
@@ -78,6 +81,7 @@ class NodeView:
     heard: bool = False
     renewed: bool = False
     executor: bool | None = None  # on a node without a kubelet: whether its executor holds its lease; None: it has none
+    emptied: bool = False  # that executor has ended, and neither it nor the records know of anything running there
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +107,8 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
     """Give a node's standing from its last one and what is seen of it now."""
     if view.member and not view.silent and (before is not MembershipState.FENCED or view.cleared):
         return MembershipState.MEMBER
+    if view.emptied and before in UP:
+        return MembershipState.OFFLINE
     if view.executor is not None and before in UP:
         return _judge_by_executor(before, view, limits)
     alive = _alive(view, limits)
@@ -121,8 +127,8 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
             return (
                 MembershipState.LOST if _silent(view, limits) and not _only_our_view(view) else MembershipState.KUBELET
             )
-        case MembershipState.UNSEEN:
-            return MembershipState.KUBELET if alive else MembershipState.UNSEEN
+        case MembershipState.UNSEEN | MembershipState.OFFLINE:
+            return MembershipState.KUBELET if alive else before
         case MembershipState.FENCED:
             # A sign of life is not enough: it may be the partitioned host coming back with its old pods and mounts.
             return MembershipState.KUBELET if alive and view.cleared else MembershipState.FENCED

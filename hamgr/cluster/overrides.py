@@ -17,7 +17,7 @@ from hamgr.cib.typed import checked
 from hamgr.cluster.tree import tree, whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
-UTILIZATION_PREFIX = "utilization."  # in `Overrides.resources`: a utilization that an agent has set
+UTILIZATION_PREFIX = "utilization."  # in `Overrides.resources` and `nodes`: a utilization that an agent has set
 _OF_A_SWITCHOVER = ("switchover", "accept_loss", "successor")
 
 
@@ -238,7 +238,10 @@ class Overrides:
         return replace(cib, options=_before(cib.options, self.options, "cib-bootstrap-options"))
 
     def _node(self, node: Node) -> Node:
-        return replace(node, attributes=_before(node.attributes, self.nodes.get(node.name, {})))
+        values, capacity = _split_utilization(self.nodes.get(node.name, {}))
+        return replace(
+            node, attributes=_before(node.attributes, values), utilization=_before(node.utilization, capacity)
+        )
 
     def _resource(self, resource: Resource) -> Resource:
         values = self.resources.get(resource.id, {})
@@ -257,8 +260,7 @@ class Overrides:
                 return self._primitive(resource)
 
     def _primitive(self, primitive: Primitive) -> Primitive:
-        meta = dict(self.resources.get(primitive.id, {}))
-        used = {k.removeprefix(UTILIZATION_PREFIX): meta.pop(k) for k in list(meta) if k.startswith(UTILIZATION_PREFIX)}
+        meta, used = _split_utilization(self.resources.get(primitive.id, {}))
         return replace(primitive, meta=_before(primitive.meta, meta), utilization=_before(primitive.utilization, used))
 
     # --- etcd --------------------------------------------------------------------------------------------------------
@@ -303,6 +305,11 @@ class Overrides:
                 tuple(Order(*order) for order in raw.get("orders", ())),
             )
         )
+
+
+def _split_utilization(values: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
+    plain = {name: value for name, value in values.items() if not name.startswith(UTILIZATION_PREFIX)}
+    return plain, {name.removeprefix(UTILIZATION_PREFIX): value for name, value in values.items() if name not in plain}
 
 
 def _switch_id(clone: str) -> str:

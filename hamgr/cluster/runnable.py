@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+import ipaddress
+from collections.abc import Iterator
+from contextlib import suppress
+
 from hamgr.cib.model import Primitive
 from hamgr.cluster.local_proofs import find_unprovable
-from hamgr.cluster.tree import tree
-from hamgr.clusterfile.agents import why_not_run
+from hamgr.cluster.tree import tree, values_of
+from hamgr.clusterfile.agents import name_of, why_not_run
 from hamgr.clusterfile.load import ClusterFile
+
+_ADDRESS_PARAMETERS = {
+    "ocf:heartbeat:IPaddr": "ip",
+    "ocf:heartbeat:IPaddr2": "ip",
+    "ocf:heartbeat:IPv6addr": "ipv6addr",
+}
 
 
 def find_unrunnable(file: ClusterFile) -> list[str]:
     """Return a sentence for each. Such a file can be imported and simulated, but applied it would stop their groups."""
-    return [*find_unsupported_agents(file), *find_unprovable(file)]
+    return [*find_unsupported_agents(file), *find_unprovable(file), *_find_duplicate_addresses(file)]
 
 
 def find_unsupported_agents(file: ClusterFile) -> list[str]:
@@ -20,3 +30,20 @@ def find_unsupported_agents(file: ClusterFile) -> list[str]:
     found = (part for part in parts if isinstance(part, Primitive) and part.agent.standard != "stonith")
     causes = ((part.id, why_not_run(file.agents, part.agent)) for part in found)
     return [f"resource {name}: {why}" for name, why in causes if why]
+
+
+def _find_duplicate_addresses(file: ClusterFile) -> Iterator[str]:
+    owners: dict[tuple[str, str], str] = {}
+    for part in (part for top in file.to_live_cib().resources for part in tree(top) if isinstance(part, Primitive)):
+        params = values_of(part)
+        address, scope = (
+            params.get(_ADDRESS_PARAMETERS.get(name_of(part.agent), "")),
+            params.get("network_namespace", ""),
+        )
+        if not address or params.get("nic") == "lo":  # a load balancer's real servers share an address there
+            continue
+        with suppress(ValueError):
+            parsed = ipaddress.ip_address(address)
+            address, scope = str(parsed), f"{scope}%{params.get('nic')}" if parsed.is_link_local else scope
+        if (owner := owners.setdefault((address, scope), part.id)) != part.id:
+            yield f"resource {part.id}: the address {address} already belongs to resource {owner}"

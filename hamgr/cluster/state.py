@@ -315,6 +315,8 @@ class ClusterState:
             self._journal.put(_history_key(state.name, entry.id), history.history_to_json(entry))
 
     def set_membership(self, node: str, membership: MembershipState) -> None:
+        if membership is MembershipState.OFFLINE:  # without history, everything is probed when the node returns
+            self.set_state(replace(history.member_left(self.state(node)), resources=()))
         self._standing[node] = membership
         self._write_node(node)
 

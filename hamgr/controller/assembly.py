@@ -15,6 +15,7 @@ from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.fencing.local_targets import add_local_resources
+from hamgr.controller.nodes.handover_clock import HandoverClock
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
 from hamgr.controller.settings import ControllerSettings
@@ -132,7 +133,7 @@ def make_fences(
             config,
             records,
             lambda record: post(FenceChanged(record)),
-            observations.lost_for_s,
+            HandoverClock(deps.store, observations.lost_for_s).lost_for_s,
             observations.kubelet_lives,
             background.gate,
         ),

@@ -201,7 +201,7 @@ class AlertsSection(DaemonSection):
 
 def _local_agent(name: str) -> str:
     if not is_local_name(name):
-        raise wrong(f"'{name}': write ocf:PROVIDER:TYPE, systemd:UNIT or lsb:NAME, without wildcards")
+        raise wrong(f"'{name}': write ocf:PROVIDER:TYPE, systemd:UNIT, lsb:NAME or service:NAME, without wildcards")
     return name
 
 
@@ -211,6 +211,12 @@ def _pattern(text: str) -> str:
     except re.error as error:
         raise wrong(f"'{text}' is not a regular expression: {error}") from None
     return text
+
+
+def _variable_name(name: str) -> str:
+    if not name.isidentifier():
+        raise wrong(f"'{name}' is not the name of an environment variable")
+    return name
 
 
 class AllowedAgent(Section):
@@ -237,6 +243,8 @@ class ExecutorSection(DaemonSection):
     """For its socket, its locks and its list of running instances."""
     state_dir: AbsolutePath = Path("/var/lib/hamgr-execd")
     """For the helper commands that agents call."""
+    environment: dict[Annotated[str, AfterValidator(_variable_name)], Value] = Field(default_factory=dict)
+    """More variables for OCF agents, as in /etc/default/pacemaker: `HA_debug: 1`, say."""
 
 
 class HeartbeatsSection(DaemonSection):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
 
@@ -12,20 +12,22 @@ import structlog
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.addresses import AddressLifetimes, has_lifetime
 from hamgr.execd.classes import lsb, ocf, systemd
+from hamgr.execd.helpers.refusals import RefusedCalls, find_bypass
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.policy import find_refusal
 from hamgr.execd.process import Launcher, TimedOut
+from hamgr.execd.reload import choose_reload, list_restart_params
 from hamgr.execd.unmount import await_release
 from hamgr.executor.agent import CHECK_START
 from hamgr.executor.metadata import Metadata
 from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.local.catalog import Catalog, NoMetadata
-from hamgr.local.protocol import Call, Reply
+from hamgr.local.protocol import DESCRIBING_TASKS, Call, Reply
 from hamgr.local.validation import check_parameters
 from hamgr.masking import MASK, is_secret_name
 
 _BASIC_TASKS = ("start", "stop", "monitor", CHECK_START)
-_OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from")
+_OCF_TASKS = (*_BASIC_TASKS, "promote", "demote", "notify", "migrate_to", "migrate_from", "reload-agent")
 _STARTS = ("start", "migrate_from")
 _REASON_LENGTH, _OUTPUT_LENGTH = 300, 4000
 
@@ -41,13 +43,16 @@ class Actions:
     helpers: Path
     ledger: Ledger
     addresses: AddressLifetimes
+    environment: Mapping[str, str] = field(default_factory=dict)
+    refused: RefusedCalls | None = None
 
     def perform(self, call: Call, launcher: Launcher) -> Reply:
         """Raises Cancelled."""
         try:
             reply = self._perform_if_allowed(call, launcher)
-        except TimedOut:
-            reply = Reply(Ocf.ERR_GENERIC, f"{call.agent} was killed after {call.timeout_ms / 1000:g} s", True)
+        except TimedOut as error:
+            reason = f"{call.agent} was killed after {call.timeout_ms / 1000:g} s"
+            reply = Reply(Ocf.ERR_GENERIC, reason, True, error.output)
         except OSError as error:
             reply = Reply(Ocf.ERR_GENERIC, f"cannot run {call.agent}: {error}")
         reason, output = (_mask_secrets(text, call) for text in (reply.reason, reply.output))
@@ -64,31 +69,45 @@ class Actions:
         if refusal := find_refusal(self.allowed, call):
             if known is None and call.task == "monitor" and any(each.agent == call.agent for each in self.allowed):
                 return Reply(Ocf.ERR_PERM, refusal, is_unknown=True)  # somebody else may have started it
+            if call.task == "reload-agent":
+                return Reply(Ocf.ERR_PERM, refusal, is_unknown=True)  # a failure would stop a healthy instance
             if known is None or call.task not in ("monitor", "demote", "stop"):
                 return self._decline(call, Ocf.ERR_PERM, refusal)
             # What ran before the settings or the parameters changed can still be watched and stopped.
             call = replace(call, agent=known.call.agent, params=known.call.params, meta=known.call.meta)
         program = self.catalog.find_program(call.agent)
-        if program is None and not call.agent.startswith("systemd:"):
+        if systemd.is_unit(call, launcher):
+            program = None
+        elif program is None:
             return self._decline(call, Ocf.ERR_INSTALLED, f"agent {call.agent} is not installed")
         # A probe reads the metadata too, so that a failover finds it in the cache.
-        is_validated = call.task in ("start", "monitor", CHECK_START) and not call.interval_ms
-        if is_validated and (problems := self._validate(call, program)) and call.task != "monitor":
-            return Reply(Ocf.ERR_ARGS, problems)
+        is_described = call.task in (*DESCRIBING_TASKS, CHECK_START) and not call.interval_ms
+        metadata = self._describe(call, program) if is_described else None
+        if metadata and call.task in ("start", "reload-agent", CHECK_START):
+            read = self.catalog.list_read_parameters(call.agent)
+            if problems := "; ".join(check_parameters(metadata, call.params, read)):
+                return Reply(Ocf.ERR_ARGS, problems, is_unknown=call.task == "reload-agent")
         if call.task == CHECK_START:
             return Reply(Ocf.OK)
         if call.task in _STARTS:
             self.ledger.save(Instance(call, serves=False))
         if call.task == "stop":
             self.addresses.release(call.instance)
-        reply = self._run(call, launcher, program)
+        if self.refused and call.task in ("start", "monitor") and not call.interval_ms:
+            self.refused.forget(call.instance)
+            if program and (bypass := find_bypass(program, self.helpers)):
+                self.refused.add(call.instance, bypass)
+        task = choose_reload(metadata) if metadata and call.task == "reload-agent" else call.task
+        reply = self._run(replace(call, task=task), launcher, program)
         if call.task == "stop" and reply.rc == Ocf.OK:
             if failure := await_release(call, launcher):
                 return Reply(Ocf.ERR_GENERIC, failure)
             self.ledger.forget(call.instance)
         elif reply.rc in RUNS and call.task != "notify":
             self._note_running(call, reply)
-        return reply
+        elif known and (call.task, call.interval_ms, reply.rc) == ("monitor", 0, Ocf.NOT_RUNNING):
+            self._note_stopped(call, known)
+        return replace(reply, restart_params=list_restart_params(metadata) if metadata else None)
 
     def _decline(self, call: Call, rc: Ocf, reason: str) -> Reply:
         """An instance that never ran in this boot is stopped. Failing its stop would get a healthy node fenced."""
@@ -98,23 +117,31 @@ class Actions:
             rc = Ocf.ERR_GENERIC  # the scheduler would take a probe's "not installed" for "stopped"
         return Reply(rc, reason)
 
-    def _validate(self, call: Call, program: Path | None) -> str:
+    def _describe(self, call: Call, program: Path | None) -> Metadata | None:
         try:
-            metadata = _read_metadata(self.catalog, call.agent, program.stat().st_ctime_ns if program else 0)
-            return "; ".join(check_parameters(metadata, call.params))
+            return _read_metadata(self.catalog, call.agent, program.stat().st_ctime_ns if program else 0)
         except NoMetadata as error:
             log.warning("parameters_not_validated", resource=call.instance, error=str(error))
-            return ""
+            return None
 
     def _run(self, call: Call, launcher: Launcher, program: Path | None) -> Reply:
         if program is None:
             return systemd.control_unit(call, launcher)
-        if call.agent.startswith("lsb:"):
-            return lsb.run_script(call, launcher, program)
-        return ocf.run_agent(call, launcher, program, self.helpers)
+        if call.agent.startswith("ocf:"):
+            return ocf.run_agent(call, launcher, program, self.helpers, self.environment)
+        return lsb.run_script(call, launcher, program)
+
+    def _note_stopped(self, probe: Call, known: Instance) -> None:
+        """No stop follows such a probe, and an instance left in the ledger would prevent a clean shutdown."""
+        if (probe.agent, probe.params) == (known.call.agent, known.call.params):
+            self.addresses.release(probe.instance)
+            self.ledger.forget(probe.instance)
 
     def _note_running(self, call: Call, reply: Reply) -> None:
         known = self.ledger.get(call.instance)
+        if known and call.task == "reload-agent":
+            self.ledger.save(Instance(call, known.serves))
+            return
         is_promoted = call.task == "promote" or reply.rc in (Ocf.RUNNING_PROMOTED, Ocf.DEGRADED_PROMOTED)
         self.ledger.save(Instance(known.call if known else call, is_promoted or "clone_max" not in call.meta))
         if has_lifetime(call):

@@ -40,6 +40,7 @@ class _Job:
     is_withdrawn: bool = False
     reported: Reply | None = None
     reply_revision: int = 0
+    output: str = ""
 
 
 class Lanes:
@@ -125,7 +126,10 @@ class Lanes:
                 log.info("call_void", key=job.key, reason="it was withdrawn, or its leader was replaced")
                 return False
             reply = self._perform(call, Launcher(lock, time.monotonic() + call.timeout_ms / 1000, is_cancelled))
+        last_output, job.output = job.output, reply.output
         if job.reported is not None and (job.reported.rc, job.reported.timed_out) == (reply.rc, reply.timed_out):
+            if reply.output not in ("", last_output):
+                log.info("monitor_output", resource=call.instance, output=reply.output)
             return True
         log.info("action_ended", resource=call.instance, task=call.task, **asdict(reply))
         return self._report(job, reply)

@@ -4,21 +4,32 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from hamgr.local.protocol import PRESENT, Presence
+from hamgr.local.protocol import EMPTIED, PRESENT, RESTART_S, Presence
 from hamgr.store.errors import LeaseLost
 from hamgr.store.store import Leased, Store
+from hamgr.store.values import Json
 
 _SHORTEST_TTL_S = 2
 
 
 class PresenceKeeper:
-    """The key is left to expire when the executor ends, so that a restart goes unnoticed."""
-
     def __init__(self, store: Store, node: str, member_ttl_s: int) -> None:
         self._store = store
+        self._emptied = EMPTIED + node
         self._key = PRESENT + node
         self._ttl_s = max(member_ttl_s - 1, _SHORTEST_TTL_S)  # after a crash it must not outlast the member lease
         self._lease = 0
+
+    def arrive(self) -> None:
+        """Must precede the first action. Raises StoreError."""
+        self._store.transact(deletes=(self._emptied,))
+
+    def leave(self, presence: Presence) -> None:
+        """Keep the key for RESTART_S, so that a restart causes no fence. Raises StoreError."""
+        puts: dict[str, Json | Leased] = {self._key: Leased(asdict(presence), self._store.grant(RESTART_S)[0])}
+        if presence.has_ended:
+            puts[self._emptied] = {}
+        self._store.transact(puts=puts)
 
     def renew(self, presence: Presence) -> None:
         """Raises StoreError."""

@@ -22,6 +22,8 @@ _OUTPUT_BYTES = 10 * 1024 * 1024
 class TimedOut(Exception):
     """The action's time is over, and its process group was killed."""
 
+    output = ""
+
 
 class Cancelled(Exception):
     """The action is no longer wanted, and its process group was killed."""
@@ -72,9 +74,11 @@ class Launcher:
             )
             try:
                 self._await_exit(process.pid, out, err)
-            except BaseException:
+            except BaseException as error:
                 os.killpg(process.pid, signal.SIGKILL)
                 os.pwrite(self.lock, b"%16d" % process.pid, 0)
+                if isinstance(error, TimedOut):
+                    error.output = _read_tail(out) + _read_tail(err)
                 raise
             finally:
                 process.wait()

@@ -6,18 +6,24 @@ import fcntl
 import threading
 from collections.abc import Callable
 from contextlib import ExitStack
+from dataclasses import replace
 
 import structlog
 
 from hamgr.daemon.declaration import declare_executor
+from hamgr.daemon.selffence.client import GuardLine, GuardLost
+from hamgr.daemon.selffence.handover import end_handover, renew_handover
 from hamgr.daemon.settings import Settings, SettingsError, seconds
 from hamgr.execd.actions import Actions
 from hamgr.execd.addresses import AddressLifetimes, has_lifetime
 from hamgr.execd.helpers.cluster import ClusterAccess
+from hamgr.execd.helpers.refusals import RefusedCalls
 from hamgr.execd.helpers.server import serve_helpers
 from hamgr.execd.lanes import Lanes
 from hamgr.execd.ledger import Ledger
 from hamgr.execd.presence import PresenceKeeper
+from hamgr.execd.quorum import QuorumPolicy
+from hamgr.execd.shutdown import ShutdownRequest
 from hamgr.local.catalog import Catalog
 from hamgr.local.protocol import CALLS, DECLARED, Presence
 from hamgr.store.errors import StoreError
@@ -25,11 +31,19 @@ from hamgr.store.store import Store
 from hamgr.store.values import difference
 
 _RENEW_S = 0.8
+_QUORUM_S = 2.0
 
 log = structlog.get_logger(__name__)
 
 
-def serve(settings: Settings, store: Store, boot_id: str, stop: threading.Event, on_alive: Callable[[], None]) -> None:
+def serve(
+    settings: Settings,
+    store: Store,
+    boot_id: str,
+    stop: threading.Event,
+    on_alive: Callable[[], None],
+    guard: GuardLine | None = None,
+) -> None:
     """Run until `stop` is set and running actions have ended. Raises SettingsError, StoreError, OSError."""
     section, node = settings.executor, settings.node
     runtime, helpers = section.runtime_dir, section.state_dir / "bin"
@@ -43,28 +57,53 @@ def serve(settings: Settings, store: Store, boot_id: str, stop: threading.Event,
         for instance in ledger.list_all():
             if has_lifetime(instance.call) and instance.serves:
                 addresses.hold(instance.call)
-        stack.enter_context(serve_helpers(ClusterAccess(store, node, boot_id), runtime / "socket", helpers))
-        actions = Actions(section.agents, Catalog(section.ocf_root, section.init_dir), helpers, ledger, addresses)
+        cluster, refused = ClusterAccess(store, node, boot_id), RefusedCalls(runtime / "refused-calls.json")
+        stack.enter_context(serve_helpers(cluster, runtime / "socket", helpers, refused.add))
+        catalog = Catalog(section.ocf_root, section.init_dir)
+        actions = Actions(section.agents, catalog, helpers, ledger, addresses, section.environment, refused)
         lanes = Lanes(store, node, boot_id, runtime / "instances", actions.perform)
+        member_ttl_s = round(seconds(settings.times.member_ttl))
+        presence = PresenceKeeper(store, node, member_ttl_s)
+        presence.arrive()
         declare_executor(store, settings, boot_id)
         calls = store.read(f"{CALLS}{node}/")
         lanes.take(difference({}, calls.entries))
         stack.callback(store.watch(calls, lambda changes, _revision: lanes.take(changes)).stop)
-        presence = PresenceKeeper(store, node, round(seconds(settings.times.member_ttl)))
-        closer = threading.Thread(target=_close_after, args=(stop, lanes), daemon=True)
+        quorum = QuorumPolicy(cluster, ledger, runtime / "instances", actions.perform, 2 * member_ttl_s)
+        shutdown = ShutdownRequest(runtime, boot_id)
+
+        def describe() -> Presence:
+            serves = any(instance.serves for instance in ledger.list_all())
+            return Presence(boot_id, serves, shuts_down=shutdown.is_made(), refused_calls=refused.list_all())
+
+        closer = threading.Thread(target=_work_until, args=(stop, quorum, lanes), daemon=True)
         closer.start()
         while closer.is_alive():
             try:
-                presence.renew(Presence(boot_id, any(instance.serves for instance in ledger.list_all())))
+                presence.renew(describe())
+                quorum.note_contact()
                 addresses.renew()
                 if store.resets and store.get(DECLARED + node) is None:  # etcd was restored
                     declare_executor(store, settings, boot_id)
-            except (StoreError, OSError) as error:
+                if guard is not None:
+                    renew_handover(store, node, guard.say_once)
+            except (StoreError, OSError, GuardLost) as error:
                 log.warning("renewal_failed", error=str(error))
             on_alive()
             closer.join(_RENEW_S)
+        try:
+            is_empty = not ledger.list_all()
+            presence.leave(replace(describe(), has_ended=is_empty))
+            if is_empty and guard is not None:
+                end_handover(store, node, guard.say_once)
+        except (StoreError, GuardLost) as error:
+            log.warning("goodbye_failed", error=str(error))
 
 
-def _close_after(stop: threading.Event, lanes: Lanes) -> None:
-    stop.wait()
+def _work_until(stop: threading.Event, quorum: QuorumPolicy, lanes: Lanes) -> None:
+    while not stop.wait(_QUORUM_S):
+        try:
+            quorum.advance()
+        except Exception:  # the executor must go on serving the leader
+            log.exception("quorum_policy_failed")
     lanes.close()

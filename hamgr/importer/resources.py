@@ -26,11 +26,7 @@ def imported_resource(ledger: Ledger, resource: model.Resource) -> Raw:
 
 def _primitive(ledger: Ledger, primitive: model.Primitive) -> Raw:
     ledger.resources.add(primitive.id)
-    if primitive.agent.standard == "service":  # Pacemaker chooses by what the node has installed
-        name = primitive.agent.type
-        ledger.has_local = True
-        ledger.notes.append(f"resource {primitive.id}: replace service:{name} with systemd:{name} or lsb:{name}")
-    elif trouble := why_not_run(ledger.agents, primitive.agent):
+    if trouble := why_not_run(ledger.agents, primitive.agent):
         ledger.notes.append(f"resource {primitive.id}: {trouble}")
     elif is_local(primitive.agent):
         ledger.has_local = True

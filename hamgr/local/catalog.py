@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from dataclasses import dataclass, field
 from difflib import get_close_matches
@@ -16,6 +17,7 @@ from hamgr.executor.metadata import Action, Metadata, Parameter
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _METADATA_TIMEOUT_S = 30
+_KINDS = {"systemd": "systemd unit", "lsb": "init script", "service": "systemd unit or init script"}
 _PLAIN_ACTIONS = (Action("start", 100), Action("stop", 100), Action("monitor", 100, 60))
 
 
@@ -41,11 +43,17 @@ class Catalog:
         path = (self.ocf_root / "resource.d" if standard == "ocf" else self.init_dir).joinpath(*rest)
         return path if path.is_file() and os.access(path, os.X_OK) else None
 
+    def list_read_parameters(self, name: str) -> set[str]:
+        """Return the parameters that an agent's text refers to. Many agents read more than they declare."""
+        program = self.find_program(name)
+        text = program.read_text(errors="replace") if program and os.access(program, os.R_OK) else ""
+        return set(re.findall(r"OCF_RESKEY_(\w+)", text))
+
     def read_metadata(self, name: str) -> Metadata:
         """Run an OCF agent's `meta-data`. Units and init scripts take no parameters. Raises NoMetadata."""
         standard, _, rest = name.partition(":")
         if standard != "ocf" and is_local_name(name):
-            text = f"The {'systemd unit' if standard == 'systemd' else 'init script'} {rest}"
+            text = f"The {_KINDS[standard]} {rest}"
             return Metadata(name, "", text, "", (), _PLAIN_ACTIONS, footprint=get_footprint(name))
         program = self.find_program(name)
         if program is None:
@@ -80,13 +88,21 @@ def _parse_metadata(name: str, root: ET.Element) -> Metadata:
         root.get("version", ""),
         " ".join(root.findtext("shortdesc", "").split()),
         root.findtext("longdesc", ""),
-        tuple(map(_parse_parameter, root.iterfind("parameters/parameter"))),
+        tuple(_parse_parameter(each, root) for each in root.iterfind("parameters/parameter")),
         tuple(actions),
         footprint=get_footprint(name),
     )
 
 
-def _parse_parameter(element: ET.Element) -> Parameter:
+def _is_reloadable(parameter: ET.Element, root: ET.Element) -> bool:
+    """OCF 1.1 marks such parameters. Before it, an agent with `reload` took over all that are not unique."""
+    actions = {each.get("name") for each in root.iterfind("actions/action")}
+    if root.findtext("version", "").strip() == "1.1":
+        return "reload-agent" in actions and is_true(parameter.get("reloadable"))
+    return "reload" in actions and not is_true(parameter.get("unique"))
+
+
+def _parse_parameter(element: ET.Element, root: ET.Element) -> Parameter:
     content = next((each.attrib for each in element.iterfind("content")), {})
     return Parameter(
         element.get("name", ""),
@@ -95,5 +111,6 @@ def _parse_parameter(element: ET.Element) -> Parameter:
         content.get("default") or None,
         required=is_true(element.get("required")) and not content.get("default"),
         unique=is_true(element.get("unique")),
+        reloadable=_is_reloadable(element, root),
         choices=tuple(option.get("value", "") for option in element.iterfind("content/option")),
     )

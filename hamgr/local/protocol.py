@@ -13,13 +13,22 @@ CALLS = "calls/"  # NODE/ID, written by the leader on its lease
 EXECUTORS = "executors/"  # everything that executors write
 DECLARED = "executors/declared/"  # NODE, on no lease
 PRESENT = "executors/present/"  # NODE, on the executor's lease
+EMPTIED = "executors/emptied/"  # NODE, on no lease: the executor ended with nothing running, and has not started since
+WATCHDOGS = "executors/watchdogs/"  # NODE, on a lease that the executor renews while hamgrd is stopped
 REPLIES = "executors/replies/"  # the call's ID, on the call's lease
 MIGRATIONS = "executors/migrations/"  # INSTANCE, on no lease
 UPDATES = "executors/updates/"  # ID; the leader deletes it when it has recorded the update
 
 TRANSIENT, PERMANENT, PROPERTY, UTILIZATION, BAN = "transient", "permanent", "property", "utilization", "ban"
+NODE_UTILIZATION, REPROBE = "node-utilization", "reprobe"
 PRIVATE_PREFIX = "#private-"
 """Marks a transient attribute that the scheduler is not asked about."""
+SHUTDOWN = "shutdown"
+"""The transient attribute by which the scheduler empties a node."""
+DESCRIBING_TASKS = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent")
+"""Unless they recur, their replies have `restart_params`."""
+RESTART_S = 20
+"""For how long both daemons of a node with resources may be stopped before the node counts as lost."""
 
 T = TypeVar("T")
 
@@ -38,6 +47,9 @@ class Presence:
 
     boot_id: str
     serves: bool = False
+    has_ended: bool = False  # with nothing running; the key only bridges a restart
+    shuts_down: bool = False
+    refused_calls: Mapping[str, str] = field(default_factory=dict)  # instance: a helper call that got no answer
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +75,8 @@ class Reply:
     reason: str = ""
     timed_out: bool = False
     output: str = ""
-    is_unknown: bool = False  # a probe that was not allowed to look
+    is_unknown: bool = False  # a probe or reload that was not allowed to run
+    restart_params: str | None = None  # the agent's `Metadata.force_restart`
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +91,7 @@ class Migration:
 class Update:
     """A value that an agent sets, or deletes with None.
 
-    `owner` is the node of an attribute, or the resource of a utilization or ban. A ban's `name` is the node.
+    `owner` is the node of an attribute, or the resource of a utilization, ban or reprobe. A ban's `name` is the node.
     """
 
     kind: str

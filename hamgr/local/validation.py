@@ -14,10 +14,10 @@ _STANDARD_ACTIONS = {"start", "stop", "monitor", "status", "reload", "promote", 
 _UNDECLARED = frozenset({MAX_OVERLAP, "OCF_CHECK_LEVEL", "trace_ra", "trace_dir", "trace_file"})
 
 
-def check_parameters(metadata: Metadata, params: Mapping[str, str]) -> Iterator[str]:
+def check_parameters(metadata: Metadata, params: Mapping[str, str], also_read: Iterable[str] = ()) -> Iterator[str]:
     """Yield a sentence for each problem. Values are not quoted, since they may be secrets."""
     declared = {parameter.name: parameter for parameter in metadata.parameters}
-    for name in sorted(params.keys() - declared.keys() - _UNDECLARED):
+    for name in sorted(params.keys() - declared.keys() - _UNDECLARED.union(also_read)):
         yield f"agent {metadata.name} has no parameter '{name}'{instead(name, declared) if declared else ''}"
     for name, parameter in declared.items():
         if not params.get(name):

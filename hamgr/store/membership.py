@@ -93,7 +93,8 @@ class Promise:
     def from_json(cls, value: Any) -> Promise:
         """Read the key's value; unknown fields are skipped. Raises ValueError."""
         try:
-            return checked(cls(value["self_fence"], value["ttl_s"], value["boot_id"], value.get("resets", False)))
+            bound_s = value["handed_over"] if "handed_over" in value else value["self_fence"]
+            return checked(cls(bound_s, value["ttl_s"], value["boot_id"], value.get("resets", False)))
         except (TypeError, KeyError, ValueError) as error:
             raise ValueError(f"not a promise: {error}") from None
 

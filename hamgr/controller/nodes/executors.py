@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
+from hamgr.api.status import Finding
 from hamgr.cib.local_agents import is_local
 from hamgr.cib.model import Cib, Location, Primitive
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.node_rules import NO_EXECUTOR, NOT_ALLOWED, NodeRule
 from hamgr.cluster.tree import tree
 from hamgr.clusterfile.agents import name_of
-from hamgr.local.protocol import DECLARED, PRESENT, Declaration, Presence, parse
+from hamgr.local.protocol import DECLARED, EMPTIED, PRESENT, Declaration, Presence, parse
 from hamgr.store.values import Change
 
 _UNREADABLE = Declaration("", ())
@@ -22,6 +23,10 @@ class Executors:
     def __init__(self) -> None:
         self.declared: dict[str, Declaration] = {}
         self.present: dict[str, str] = {}  # node: boot id
+        self.reports: dict[str, Presence] = {}  # the last of each node, kept while its executor is down
+        self.restart_params: dict[str, str | None] = {}  # by agent, from the last reply
+        self.ended: set[str] = set()  # emptied so recently that it may be a restart
+        self.emptied: set[str] = set()
 
     def note(self, change: Change) -> None:
         node = change.key.rpartition("/")[2]
@@ -31,10 +36,15 @@ class Executors:
             else:
                 self.declared[node] = parse(Declaration, change.value) or _UNREADABLE
         elif change.key.startswith(PRESENT):
-            if presence := parse(Presence, change.value):
+            presence = parse(Presence, change.value)
+            (self.ended.add if presence and presence.has_ended else self.ended.discard)(node)
+            if presence and not presence.has_ended:
+                self.reports[node] = presence
                 self.present[node] = presence.boot_id
             else:
                 self.present.pop(node, None)
+        elif change.key.startswith(EMPTIED):
+            (self.emptied.discard if change.entry is None else self.emptied.add)(node)
 
     def get_boot_id(self, node: str) -> str:
         return self.declared.get(node, _UNREADABLE).boot_id
@@ -48,6 +58,17 @@ class Executors:
         if node in self.present and not self.is_running(node):
             return f"hamgr-execd on {node} has another boot id than its hamgrd (if that lasts, check boot-id-file)"
         return "" if self.is_running(node) else f"hamgr-execd is not running on {node}"
+
+    def list_findings(self, configured: Container[str]) -> Iterator[Finding]:
+        """Yield one for each configured instance whose agent has made a helper call that hamgr cannot answer."""
+        for node in sorted(self.present.copy().keys() & self.reports.copy().keys()):
+            for instance, why in self.reports[node].refused_calls.items():
+                if instance in configured:
+                    text = (
+                        f"the agent of {instance} on {node} made an unsupported call ({why}), and may have acted on "
+                        f"the missing answer: check the service, then run `hamgr refresh {instance}`"
+                    )
+                    yield Finding("helper-refused", text, resource=instance, node=node)
 
     def find_bans(self, cib: Cib) -> Iterator[NodeRule]:
         """Yield a rule for each live node that cannot start a local resource."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from hamgr.cluster.local_proofs import list_unstopped
 from hamgr.cluster.membership import UP, Limits, MembershipState, NodeView, judge_all
 from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.fencing.fences import Fences
@@ -26,6 +27,7 @@ class NodeMonitor:
         self._executor = parts.executor
         self._executors = parts.executors
         self._fences = fences
+        self._transitions = parts.transitions
         self._lease_age_s = parts.settings.lease_age_s
         self._clock = parts.clock
         self._settled = settled
@@ -52,6 +54,9 @@ class NodeMonitor:
             if now is not MembershipState.LOST or not self._witnesses.speak_for(node)
             if before is not MembershipState.LOST or not stays_lost(node)
         }
+        for node, (_, now) in changes.items():
+            if now is MembershipState.OFFLINE:
+                self.note_down(node)
         lost = {node for node, (_, now) in changes.items() if now is MembershipState.LOST}
         may_return = {node for node in lost if not (observations[node].deleted or self._is_fencing(node))}
         awaited = self.silent_nodes.find_awaited(may_return)
@@ -63,7 +68,7 @@ class NodeMonitor:
         self._witnesses.ask([node for node in up if not self._observations.is_heard(node)])
 
     def note_down(self, node: str) -> None:
-        """The node is lost or fenced from now on."""
+        """The node is lost, fenced or offline from now on."""
         self._down_since[node] = self._clock()
 
     def _view(self, node: str, others: set[str], *, cleared: bool) -> NodeView:
@@ -77,7 +82,18 @@ class NodeMonitor:
             node, others=others, was_member=was_member, cleared=cleared, heard_s=heard_s, renewed=renewed
         )
         executor = self._executors.is_running(node) if self._is_classic(node) else None
-        return replace(view, member=view.member and self._is_there(node), executor=executor)
+        emptied = executor is False and self._is_emptied(node)
+        if executor is False and node in self._executors.ended:
+            executor = True
+        return replace(view, member=view.member and self._is_there(node), executor=executor, emptied=emptied)
+
+    def _is_emptied(self, node: str) -> bool:
+        if node not in self._executors.emptied or self._is_fencing(node):
+            return False
+        running = (action for run in self._transitions.all for action in run.operations)
+        if any(action.node == node and action.task == "monitor" for action in running):
+            return False  # a probe has not answered, so somebody else may have started that resource there
+        return not list_unstopped(self._cluster_state.state(node))
 
     def _is_classic(self, node: str) -> bool:
         """Whether the node has an executor, and no kubelet that could vouch for it."""
@@ -88,7 +104,11 @@ class NodeMonitor:
         as its lease runs."""
         if node not in self._observations.members or self._is_of_a_fenced_boot(node):
             return False
-        down = self._cluster_state.membership(node) in (MembershipState.LOST, MembershipState.FENCED)
+        down = self._cluster_state.membership(node) in (
+            MembershipState.LOST,
+            MembershipState.FENCED,
+            MembershipState.OFFLINE,
+        )
         return not down or not self._observations.is_outlived(node, self._down_since.get(node, self._began))
 
     def _is_of_a_fenced_boot(self, node: str) -> bool:

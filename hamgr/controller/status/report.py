@@ -381,6 +381,8 @@ class Reporter:
         yield from self._nodes_that_leave()
         yield from self._nodes_that_do_not_fence_themselves()
         yield from self._unfenceable()
+        if not idle:
+            yield from self._executors.list_findings(self._cluster.configured.primitives)
         yield from self._others()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)

@@ -28,9 +28,11 @@ import structlog
 from hamgr.clock import boottime
 from hamgr.daemon.selffence.bound import Bound
 from hamgr.daemon.selffence.find import processes_of
+from hamgr.daemon.selffence.handover import hand_over
 from hamgr.daemon.selffence.killer import GuardOptions
 from hamgr.daemon.settings import SettingsError
 from hamgr.kube.mounts import MOUNTINFO, mounts_of_pod
+from hamgr.local.protocol import RESTART_S, WATCHDOGS
 from hamgr.store.errors import LeaseLost, StoreError
 from hamgr.store.membership import PROMISES
 from hamgr.store.store import Store
@@ -99,6 +101,12 @@ class GuardLine:
         except (OSError, ValueError) as error:
             raise GuardLost(f"it does not answer: {error}") from None
         return answer
+
+    def say_once(self, message: Mapping[str, Any]) -> None:
+        """Tell a running guard something on a connection of its own. Raises GuardLost."""
+        with contextlib.closing(self):
+            self._connect()
+            self.say(message)
 
     def dismiss(self) -> None:
         """Let the guard go, if there is one, and wait until it has gone. Raises GuardLost."""
@@ -261,11 +269,16 @@ class SelfFence:
             self._threads[-1].start()
 
     def stop(self) -> None:
-        """Take the promise back and let the guard go. Where etcd cannot be told, the guard stays and keeps it."""
+        """Take the promise back and let the guard go. The guard stays for local resources, or if etcd is down."""
         self._stop.set()
         for thread in self._threads:
             thread.join(timeout=5)
         try:
+            with contextlib.suppress(GuardLost):
+                if self._member.self_fence_s and hand_over(self._store, self._options, self._bound, self._line.say):
+                    log.warning("watchdog_stays_armed", resets_s_after_executor_stops=RESTART_S)
+                    self._line.close()
+                    return
             self._withdraw()
         except StoreError as error:
             log.error("guard_left_behind", why=f"the self-fencing registration cannot be withdrawn: {error}")
@@ -348,7 +361,7 @@ class SelfFence:
             value = {"self_fence": self._bound.over_s, "ttl_s": self._ttl_s, "boot_id": self._options.boot_id}
             if self._options.device:
                 value["resets"] = True
-            self._store.transact(puts={PROMISES + self._options.node: value})
+            self._store.transact(puts={PROMISES + self._options.node: value}, deletes=(WATCHDOGS + self._options.node,))
         else:
             take_back(self._store, self._options.node)
         self._member.tell_self_fence(self._bound.over_s)
@@ -362,7 +375,7 @@ class SelfFence:
 
 def take_back(store: Store, node: str) -> None:
     """There is no promise of this node any more. Raises StoreError."""
-    store.transact(deletes=(PROMISES + node,))
+    store.transact(deletes=(PROMISES + node, WATCHDOGS + node))
 
 
 def stand_down(store: Store, options: GuardOptions) -> None:

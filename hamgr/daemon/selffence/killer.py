@@ -87,11 +87,16 @@ class KillState:
     pods: set[str] = field(default_factory=set)
     condemned: set[str] = field(default_factory=set)
     released: bool = False
+    deputy: int = 0  # the lease whose holder may speak in place of a stopped hamgrd; 0: none
 
     def take(self, message: dict[str, Any]) -> None:
         """Take over what hamgrd says; keys that are missing change nothing."""
+        if "lease" in message and message["lease"] != self.deputy:
+            return  # hamgrd is back, and may have promised a shorter time
         if "until" in message:
             self.until = float(message["until"])
+            self.deputy = message.get("lease", 0)
+        self.deputy = message.get("deputy", self.deputy)
         if "pods" in message:
             self.pods = {str(uid) for uid in message["pods"]}
         self.condemned |= {str(uid) for uid in message.get("condemned", ())}  # by the guard before this one

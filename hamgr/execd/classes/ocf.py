@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 
+from hamgr.execd.helpers.sbin import prepare_sbin
 from hamgr.execd.process import Launcher
 from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.local.catalog import SYSTEM_PATH
@@ -11,10 +13,21 @@ from hamgr.local.protocol import Call, Reply
 
 FEATURE_SET = "3.16.1"  # of Pacemaker 2.1.5; agents choose their helper commands by it
 _REASON_PREFIX = "ocf-exit-reason:"
+_DEFAULTS = {
+    "HA_LOGFACILITY": "none",  # with no HA_LOGFILE either, agents log to standard error
+    "HA_debug": "0",
+    "HA_cluster_type": "corosync",
+    "PATH": SYSTEM_PATH,
+    "SHELL": "/bin/bash",
+    "LC_ALL": "C",
+}
 
 
-def run_agent(call: Call, launcher: Launcher, program: Path, helpers: Path) -> Reply:
-    done = launcher.run([str(program), call.task], _build_environment(call, program.parents[2], helpers))
+def run_agent(
+    call: Call, launcher: Launcher, program: Path, helpers: Path, environment: Mapping[str, str] | None = None
+) -> Reply:
+    env = {**_DEFAULTS, **(environment or {}), **_build_environment(call, program.parents[2], helpers)}
+    done = launcher.run([str(program), call.task], env | {"PATH": f"{helpers}:{env['PATH']}"})
     lines = done.stderr.strip().splitlines()
     reasons = [line.removeprefix(_REASON_PREFIX) for line in lines if line.startswith(_REASON_PREFIX)]
     if not reasons and done.code not in (*RUNS, Ocf.NOT_RUNNING):
@@ -39,11 +52,5 @@ def _build_environment(call: Call, ocf_root: Path, helpers: Path) -> dict[str, s
         "OCF_RESOURCE_TYPE": kind,
         "OCF_EXIT_REASON_PREFIX": _REASON_PREFIX,
         "OCF_OUTPUT_FORMAT": "text",
-        "HA_SBIN_DIR": str(helpers),
-        "HA_LOGFACILITY": "none",  # with no HA_LOGFILE either, agents log to standard error
-        "HA_debug": "0",
-        "HA_cluster_type": "corosync",
-        "PATH": f"{helpers}:{SYSTEM_PATH}",
-        "SHELL": "/bin/bash",
-        "LC_ALL": "C",
+        "HA_SBIN_DIR": str(prepare_sbin(helpers)),
     }

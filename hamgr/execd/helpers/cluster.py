@@ -30,6 +30,7 @@ class ClusterAccess:
 
     def __init__(self, store: Store, node: str, boot_id: str) -> None:
         self.node = node
+        self.delays_s: dict[str, float] = {}  # the last --delay of each attribute that attrd_updater has written here
         self._store = store
         self._boot_id = boot_id
         self._lock = threading.Lock()

@@ -32,7 +32,7 @@ class Invocation:
         A spec lists an option's spellings, and ends in = if it takes a value: "node N uname=".
         """
         short, long, names = "", [], {}
-        for spec in specs:
+        for spec in (*specs, "verbose V"):
             spellings, takes_value = spec.rstrip("=").split(), spec.endswith("=")
             for spelling in spellings:
                 names[spelling] = spellings[0]
@@ -45,12 +45,13 @@ class Invocation:
         except getopt.GetoptError as error:
             raise CommandFailed(error.msg) from None
         if any(rest):
-            raise CommandFailed(f"unexpected argument {' '.join(rest)}")
+            raise CommandFailed("it has an argument that belongs to no option")
         return {names[option.lstrip("-")]: value for option, value in options}
 
     def choose_node(self, cib: Cib, options: Mapping[str, str]) -> str:
         """Return the option --node, or the caller's node."""
         node = options.get("node") or self.cluster.node
-        if node != self.cluster.node and all(each.name != node for each in cib.nodes):
-            raise CommandFailed(f"there is no node {node}", NO_SUCH_OBJECT)
-        return node
+        for name in (self.cluster.node, *(each.name for each in cib.nodes)):
+            if name.lower() == node.lower():
+                return name
+        raise CommandFailed(f"there is no node {node}", NO_SUCH_OBJECT)

@@ -3,22 +3,32 @@
 from __future__ import annotations
 
 from hamgr.cib import history
+from hamgr.cib.model import Cib
+from hamgr.cluster.tree import attributes_of
 from hamgr.execd.helpers.command import CommandFailed, Invocation
 
 
 def crm_node(call: Invocation) -> str:
-    options = call.parse("name n", "partition p", "list l", "quorum q")
-    if len(options) != 1:
-        raise CommandFailed("it needs one of --name, --partition, --list and --quorum")
+    options = call.parse("name n", "partition p", "list l", "quorum q", "cluster-id i")
+    options = dict(list(options.items())[-1:])  # the last one counts
+    if not options:
+        raise CommandFailed("it needs one of --name, --partition, --list, --cluster-id and --quorum")
     if "name" in options:
         return call.cluster.node
     cib = call.cluster.read_cib() if "quorum" in options else call.cluster.read_last_known_cib()
     is_up = {node.name: history.node_state(cib, node.name).in_ccm for node in cib.nodes}
     if "partition" in options:
         return " ".join(name for name in is_up if is_up[name])
+    if "cluster-id" in options:
+        return number_nodes(cib).get(call.cluster.node, "0")
     if "list" in options:
-        return "\n".join(f"{n} {name} {'member' if is_up[name] else 'lost'}" for n, name in enumerate(is_up, 1))
+        return "\n".join(f"{n} {name} {'member' if is_up[name] else 'lost'}" for name, n in number_nodes(cib).items())
     return "1"
+
+
+def number_nodes(cib: Cib) -> dict[str, str]:
+    """Return what stands for Corosync's node ids: the attribute `nodeid`, or the position in the cluster file."""
+    return {node.name: attributes_of(node).get("nodeid", str(place)) for place, node in enumerate(cib.nodes, 1)}
 
 
 def pacemakerd(call: Invocation) -> str:

@@ -37,7 +37,7 @@ def crm_resource(call: Invocation) -> str:
         values = flatten(resource.utilization if "utilization" in options else resource.params)
     if wanted := options.get("get-parameter"):
         if wanted not in values:
-            raise CommandFailed(f"Attribute '{wanted}' not found for '{name}'", NO_SUCH_OBJECT)
+            raise CommandFailed(f"Attribute '{wanted}' not found for '{name}'", 0)  # as Pacemaker exits
         return values[wanted]
     changed = options.get("set-parameter") or options.get("delete-parameter")
     if not changed or "utilization" not in options or not isinstance(resource, Primitive):

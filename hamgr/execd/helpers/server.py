@@ -13,10 +13,12 @@ from pathlib import Path
 import structlog
 
 from hamgr.clusterfile.load import ConfigError
-from hamgr.execd.helpers import attributes, client, nodes, resources, status
+from hamgr.execd.helpers import attributes, cib_query, client, nodes, resources, status
 from hamgr.execd.helpers.cluster import ClusterAccess
 from hamgr.execd.helpers.command import NOT_CONNECTED, USAGE, CommandFailed, Invocation
 from hamgr.store.errors import StoreError
+
+OnRefusal = Callable[[str, str], None]  # gets the instance and the reason
 
 log = structlog.get_logger(__name__)
 
@@ -27,7 +29,7 @@ def _refuse(_call: Invocation) -> str:
 
 COMMANDS: Mapping[str, Callable[[Invocation], str]] = {
     "attrd_updater": attributes.attrd_updater,
-    "cibadmin": status.cibadmin,
+    "cibadmin": cib_query.cibadmin,
     "crm_attribute": attributes.crm_attribute,
     "crm_master": attributes.crm_master,
     "crm_mon": status.crm_mon,
@@ -41,7 +43,7 @@ COMMANDS: Mapping[str, Callable[[Invocation], str]] = {
 }
 
 
-def run_command(name: str, call: Invocation) -> tuple[int, str, str]:
+def run_command(name: str, call: Invocation, on_refusal: OnRefusal | None = None) -> tuple[int, str, str]:
     """Return the exit code, standard output and standard error."""
     try:
         output = COMMANDS.get(name, _refuse)(call)
@@ -50,18 +52,22 @@ def run_command(name: str, call: Invocation) -> tuple[int, str, str]:
             return error.code, "", f"{name}: {error}\n"
         # Agents often discard standard error.
         log.error("helper_call_unsupported", resource=call.instance, command=name, error=str(error))
+        if on_refusal:
+            on_refusal(call.instance, f"{name}: {error}")
         return USAGE, "", f"{name}: hamgr does not support this call: {error}\n"
     except (StoreError, ConfigError) as error:
         return NOT_CONNECTED, "", f"{name}: {error}\n"
-    return 0, output and f"{output}\n", ""
+    return 0, output and output.removesuffix("\n") + "\n", ""
 
 
 @contextmanager
-def serve_helpers(cluster: ClusterAccess, socket: Path, directory: Path) -> Iterator[None]:
+def serve_helpers(
+    cluster: ClusterAccess, socket: Path, directory: Path, on_refusal: OnRefusal | None = None
+) -> Iterator[None]:
     class Handler(socketserver.StreamRequestHandler):
         def handle(self) -> None:
             name, *words = self.rfile.read().decode(errors="replace").split("\0")
-            answer = run_command(name, Invocation(cluster, "".join(words[:1]), words[1:]))
+            answer = run_command(name, Invocation(cluster, "".join(words[:1]), words[1:]), on_refusal)
             with suppress(OSError):  # the agent was killed
                 self.wfile.write("\0".join(map(str, answer)).encode())
 

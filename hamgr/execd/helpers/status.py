@@ -1,7 +1,9 @@
-"""crm_mon's XML, and the `cibadmin --query` that agents feed to it."""
+"""crm_mon's XML. It describes the live cluster, whatever file it is given."""
 
 from __future__ import annotations
 
+import time
+from dataclasses import replace
 from xml.etree import ElementTree as ET
 
 from hamgr.cib import booleans, history
@@ -10,7 +12,11 @@ from hamgr.cib.roles import STOPPED
 from hamgr.cluster.tree import inherit_meta, tree
 from hamgr.clusterfile.agents import name_of
 from hamgr.execd.helpers.command import CommandFailed, Invocation
+from hamgr.execd.helpers.nodes import number_nodes
 from hamgr.execd.helpers.resources import locate
+from hamgr.scheduler.engine import assign_nodes
+
+_NODE_FLAGS = ("online", "standby", "standby_onfail", "maintenance", "pending", "unclean", "shutdown", "expected_up")
 
 
 def crm_mon(call: Invocation) -> str:
@@ -18,11 +24,9 @@ def crm_mon(call: Invocation) -> str:
     options = call.parse("one-shot 1", "output-as=", "as-xml X", "inactive r", "xml-file x=")
     if options.get("output-as") != "xml" and "as-xml" not in options:
         raise CommandFailed("it needs --output-as=xml")
-    cib, root = call.cluster.read_cib(), ET.Element("pacemaker-result")
+    cib, root = call.cluster.read_cib(), ET.Element("crm_mon" if "as-xml" in options else "pacemaker-result")
     nodes, resources = ET.SubElement(root, "nodes"), ET.SubElement(root, "resources")
-    for node in cib.nodes:
-        online = booleans.text(bool(history.node_state(cib, node.name).in_ccm))
-        ET.SubElement(nodes, "node", name=node.name, id=node.name, online=online)
+    _add_nodes(nodes, cib)
     for top in cib.resources:
         parent = ET.SubElement(resources, "clone", id=top.id) if isinstance(top, Clone) else resources
         for part in tree(top):
@@ -30,6 +34,17 @@ def crm_mon(call: Invocation) -> str:
                 _add_instances(parent, cib, part)
     ET.indent(root)
     return ET.tostring(root, encoding="unicode")
+
+
+def _add_nodes(parent: ET.Element, cib: Cib) -> None:
+    ids = number_nodes(cib)
+    for node in assign_nodes(replace(cib, have_quorum=True), int(time.time())).nodes:
+        flags = {name: booleans.text(getattr(node, name)) for name in _NODE_FLAGS}
+        attributes = {"name": node.name, "id": ids[node.name], **flags}
+        running = sum(
+            each.primitive is not None and each.primitive.agent.standard != "stonith" for each in node.running
+        )
+        ET.SubElement(parent, "node", attributes, resources_running=str(running), type="member")
 
 
 def _add_instances(parent: ET.Element, cib: Cib, primitive: Primitive) -> None:
@@ -49,16 +64,4 @@ def _add_instances(parent: ET.Element, cib: Cib, primitive: Primitive) -> None:
         }
         element = ET.SubElement(parent, "resource", attributes)
         if node:
-            ET.SubElement(element, "node", name=node, id=node, cached="true")
-
-
-def cibadmin(call: Invocation) -> str:
-    """The document lists only the nodes: `crm_mon` reads the cluster itself, whatever file it is given."""
-    if "query" not in call.parse("query Q", "local l"):
-        raise CommandFailed("it needs --query")
-    root = ET.Element("cib")
-    nodes = ET.SubElement(ET.SubElement(root, "configuration"), "nodes")
-    for node in call.cluster.read_cib().nodes:
-        ET.SubElement(nodes, "node", id=node.name, uname=node.name)
-    ET.indent(root)
-    return ET.tostring(root, encoding="unicode")
+            ET.SubElement(element, "node", name=node, id=number_nodes(cib).get(node, node), cached="true")

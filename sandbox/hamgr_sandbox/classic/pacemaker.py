@@ -8,6 +8,7 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 from hamgr_sandbox.classic.database import DatabasePair
+from hamgr_sandbox.classic.harness import LocalCluster
 from hamgr_sandbox.layout import Options
 from hamgr_sandbox.node_files import locate
 
@@ -29,8 +30,8 @@ def add_pacemaker(options: Options, directory: Path) -> Options:
     return replace(options, node_directories=_DIRECTORIES, node_commands=boot)
 
 
-def configure_pacemaker(pair: DatabasePair, totem: str = "") -> None:
-    """totem: more lines for that section of corosync.conf."""
+def start_corosync(pair: LocalCluster, totem: str = "") -> str:
+    """Return the designated controller. totem: more lines for that section of corosync.conf."""
     hosts = [pair.sandbox.host(node) for node in pair.nodes]
     nodes = "".join(f"node {{\nname: {h.name}\nnodeid: {h.number}\nring0_addr: {h.address}\n}}\n" for h in hosts)
     for node in pair.nodes:
@@ -38,14 +39,18 @@ def configure_pacemaker(pair: DatabasePair, totem: str = "") -> None:
             f"totem {{\nversion: 2\ncluster_name: bench\n{totem}\n}}\nnodelist {{\n{nodes}}}\n"
             "quorum {\nprovider: corosync_votequorum\ntwo_node: 1\n}\n"
         )
-    dc = await_dc(pair)
+    return await_dc(pair)
+
+
+def configure_pacemaker(pair: DatabasePair, totem: str = "") -> None:
+    dc = start_corosync(pair, totem)
     pair.run(dc, "crm_attribute -n stonith-action -v off; crm_attribute -t op_defaults -n timeout -v 120s")
     pair.run(dc, "crm_attribute -n load-threshold -v 10000%")  # it would count the load of all nodes as its own
     pair.run(dc, "crm_attribute -t rsc_defaults -n resource-stickiness -v 100")
     pair.run(dc, f"cibadmin --replace --scope resources --xml-text {shlex.quote(_build_resources(pair))}")
 
 
-def await_dc(pair: DatabasePair) -> str:
+def await_dc(pair: LocalCluster) -> str:
     pair.wait(lambda: "Online: [ n1 n2 ]" in pair.run("n1", "crm_mon -1", check=False), "Pacemaker's nodes", 120)
     return pair.run("n1", "crmadmin --dc_lookup --quiet").strip()
 

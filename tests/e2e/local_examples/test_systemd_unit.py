@@ -1,5 +1,6 @@
 """config/examples/systemd-unit.yaml on two booted systemds, which run hamgrd.service and hamgr-execd.service."""
 
+import json
 import os
 from contextlib import ExitStack, closing
 
@@ -39,14 +40,15 @@ class Node(Container):
     def start_daemons(self, name, endpoint):
         settings = {"cluster": "sandbox", "node": name, "etcd": {"endpoints": [endpoint]}}
         settings |= {"kubernetes": {"enabled": False}, "heartbeats": {"enabled": False}}
-        settings["executor"] = {"agents": ["systemd:reports", "systemd:broken", "lsb:legacy"]}
+        settings["executor"] = {"agents": ["systemd:reports", "systemd:broken", "lsb:legacy", "service:found"]}
         settings["boot-id-file"] = (
             "/run/boot-id"  # hamgrd's private /proc would show the machine's, not the container's
         )
         self.check("cp", "/proc/sys/kernel/random/boot_id", "/run/boot-id")
         self.write("/etc/hamgr/hamgrd.yaml", yaml.safe_dump(settings))
         self.write(f"{UNITS}/reports.service", "[Service]\nExecStart=sleep 900\nRestart=always\n")
-        for unit in ("hamgrd.service", "hamgr-execd.service"):
+        self.write(f"{UNITS}/found.service", "[Service]\nExecStart=sleep 900\n")
+        for unit in ("hamgrd.service", "hamgr-execd.service", "hamgr-resources.service"):
             self.write(f"{UNITS}/{unit}", (CHECKOUT / "systemd" / unit).read_text())
         self.check("systemctl", "mask", "network-online.target")  # the network is the machine's
         self.check("systemctl", "start", "hamgrd", "hamgr-execd")
@@ -108,3 +110,16 @@ def test_a_broken_unit_file_needs_no_fence(nodes):
     n1.apply(f"{EXAMPLE}  - {{id: broken, agent: 'systemd:broken'}}\n{preference}\n")
     wait_until(lambda: n2.show("broken", "ActiveState") == "active", 60, lambda: n1.hamgr("events"))
     assert "cannot load broken.service: bad-setting" in n1.hamgr("events")
+
+
+def test_poweroff_moves_the_resources_first_and_needs_no_fence(nodes):
+    n1, n2 = nodes
+    n1.check("systemctl", "start", "found")
+    n1.apply(f"{EXAMPLE}  - {{id: found, agent: 'service:found'}}\n")
+    n1.hamgr("move", "reports", "n1", WAIT)
+    assert "hamgr-resources.service" in n1.show("found", "Before")
+    n1.run("systemctl", "start", "--no-block", "--job-mode=replace-irreversibly", "poweroff.target")
+    wait_until(lambda: "n1 has shut down cleanly" in n2.hamgr("events"), 60, lambda: n2.hamgr("events"))
+    assert [n2.show(unit, "ActiveState") for unit in ("reports", "found")] == ["active", "active"]
+    assert "failed" not in n2.hamgr("events").partition("n1 is shutting down")[2]
+    assert json.loads(n2.hamgr("status", "-o", "json"))["fencing"] == []

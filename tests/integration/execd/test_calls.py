@@ -8,11 +8,13 @@ import pytest
 from fixtures.etcd import EtcdServer, require_etcd
 from fixtures.scripted_ocf import AGENT, install_agent
 from fixtures.waiting import wait_until
+from structlog.testing import capture_logs
 
 from hamgr.controller.execution.local.calls import Calls
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.actions import Actions
 from hamgr.execd.addresses import AddressLifetimes
+from hamgr.execd.helpers.refusals import RefusedCalls
 from hamgr.execd.lanes import Lanes
 from hamgr.execd.ledger import Ledger
 from hamgr.execd.process import lock_instance
@@ -185,3 +187,56 @@ def test_a_stop_gets_the_secrets_of_the_start(node):
     (node.home / "on-stop").write_text('[ "$OCF_RESKEY_password" = hunter2 ] || exit 1')
     node.ask("start", params={"dir": str(node.home), "password": "hunter2"})
     assert node.ask("stop").rc == 0
+
+
+def test_a_timed_out_action_keeps_its_output(node):
+    (node.home / "on-start").write_text("echo waiting for $OCF_RESKEY_password >&2; sleep 60")
+    reply = node.ask("start", timeout_ms=3000, params={"dir": str(node.home), "password": "hunter2"})
+    assert (reply.timed_out, "waiting for" in reply.output, "hunter2" in reply.output) == (True, True, False)
+
+
+def test_new_output_of_a_monitor_is_logged(node):
+    with capture_logs() as logs:
+        node.ask("monitor", interval_ms=50)
+        (node.home / "on-monitor").write_text("echo electing")
+        wait_until(lambda: any("electing" in entry.get("output", "") for entry in logs), 60)
+
+
+def test_agents_get_system_programs_and_the_nodes_environment(node):
+    node.lanes = Lanes(node.store, "n1", "b", node.home, replace(node.actions, environment={"HA_debug": "1"}).perform)
+    (node.home / "on-start").write_text("[ -x $HA_SBIN_DIR/nologin ] && echo $HA_debug")
+    assert node.ask("start").output == "1\n"
+
+
+def edit_agent(node, old, new):
+    program = node.home / "resource.d/test/Scripted"
+    program.write_text(program.read_text().replace(old, new))
+
+
+def test_an_undeclared_parameter_is_accepted_if_the_agent_reads_it(node):
+    edit_agent(node, "esac", "esac; echo $OCF_RESKEY_netmask")
+    assert node.ask("start", params={"dir": str(node.home), "netmask": "24"}).output == "24\n"
+
+
+def test_an_older_agent_reloads_what_is_not_unique(node):
+    assert node.ask("start").restart_params == " dir password port "
+    for old, new in (("1.1", "1.0"), ("reload-agent", "reload"), ("required", "unique")):
+        edit_agent(node, old, new)
+    assert node.ask("reload-agent", params={"dir": str(node.home), "port": "http"}).is_unknown
+    assert (node.ask("reload-agent").restart_params, node.list_actions()) == (" dir ", ["start", "reload"])
+
+
+def test_a_helper_that_is_called_by_a_fixed_path_is_reported(node):
+    actions = replace(node.actions, refused=RefusedCalls(node.home / "refused"))
+    node.lanes = Lanes(node.store, "n1", "b", node.home, actions.perform)
+    edit_agent(node, "esac", "esac; UPDATER=/usr/sbin/attrd_updater")
+    node.ask("start")
+    assert "must be a link" in RefusedCalls(node.home / "refused").list_all()["r"]
+
+
+def test_a_service_without_a_unit_is_an_init_script(node):
+    node.allowed.append(AllowedAgent(agent="service:only-a-script"))
+    (node.home / "only-a-script").write_text("#!/bin/sh\necho $1; exit 3")
+    (node.home / "only-a-script").chmod(0o755)
+    reply = node.ask("monitor", agent="service:only-a-script", params={})
+    assert (reply.rc, reply.output) == (7, "status\n")

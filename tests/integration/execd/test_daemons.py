@@ -15,6 +15,7 @@ from hamgr_sandbox.processes import ProcessId, descendants
 
 from hamgr.cli.last_status import last_status
 from hamgr.cli.main import main
+from hamgr.local.protocol import RESTART_S
 from hamgr.store import Store, StoreConfig
 
 pytestmark = [pytest.mark.etcd, pytest.mark.timeout(300)]
@@ -52,10 +53,10 @@ class Pair:
     def define(self, name, **more):
         return {"id": name, "agent": AGENT, "params": {"dir": str(self.home)}, **more}
 
-    def apply(self, *resources, level="manual"):
+    def apply(self, *resources, level="manual", **more):
         document = {"cluster": "default", "nodes": ["n1", "n2"], "fencing": {"levels": ["volume", level]}}
         document["constraints"] = [{"location": {"resource": "r", "node": "n1", "score": 1}}]
-        (self.home / "c.yaml").write_text(yaml.safe_dump(document | {"resources": resources}))
+        (self.home / "c.yaml").write_text(yaml.safe_dump(document | {"resources": resources} | more))
         assert self.hamgr("apply", "-f", str(self.home / "c.yaml")) == 0
 
     def read(self, name):
@@ -226,3 +227,70 @@ def test_a_request_does_not_overtake_the_cluster_file(pair):
     wait_until(lambda: last_status(pair.store).token > token, 60)
     pair.apply(pair.define("r"))
     assert pair.hamgr("disable", "r") == 0
+
+
+def test_a_node_shuts_down_without_a_fence_and_blocks_nothing(pair):
+    pair.apply(pair.define("r"))
+    wait_until(lambda: pair.read("r-n1.state"), 60)
+    command = [sys.executable, "-m", "hamgr.execd.main", "--config", pair.home / "n1.yaml", "--shutdown"]
+    subprocess.run(command, check=True, timeout=120)
+    assert pair.list_changes() == ["start n1", "stop n1", "start n2"]
+    assert pair.hamgr("simulate", "--live") == pair.hamgr("why", "r") == 0
+    pair.stop("n1")
+    wait_until(lambda: not last_status(pair.store).nodes[0].online, 60)
+    assert pair.hamgr("restart", "r", "--wait") == 0
+    assert (pair.list_changes()[3:], pair.store.read("fences/").values) == (["stop n2", "start n2"], {})
+
+
+def test_a_reload_and_a_refused_helper_call(pair):
+    def list_findings():
+        return [(each.code, each.resource) for each in last_status(pair.store).found]
+
+    (pair.home / "on-start").write_text("crm_ticket --info")
+    for level in ("1", "2"):
+        pair.apply(pair.define("r", params={"dir": str(pair.home), "level": level}))
+        wait_until(lambda: pair.read("r-n1.state") and pair.hamgr("wait") == 0, 60)
+    assert pair.list_changes() == ["start n1", "reload-agent n1"]
+    wait_until(lambda: ("helper-refused", "r") in list_findings(), 60)
+    assert pair.hamgr("refresh", "r", "--wait") == 0
+    wait_until(lambda: ("helper-refused", "r") not in list_findings(), 60)
+    assert pair.list_changes() == ["start n1", "reload-agent n1"]
+
+
+@pytest.mark.long
+def test_an_explicit_quorum_policy_stops_a_resource_until_etcd_is_back(pair, etcd_server):
+    pair.apply(pair.define("r"), options={"no-quorum-policy": "stop"})
+    wait_until(lambda: pair.read("r-n1.state") and pair.hamgr("wait") == 0, 60)
+    time.sleep(5)  # the executor reads the policy every 2 s
+    etcd_server.kill()
+    wait_until(lambda: not pair.read("r-n1.state"), 60)
+    etcd_server.start()
+    wait_until(lambda: pair.list_changes()[:2] == ["start n1", "stop n1"] and list(pair.home.glob("*.state")), 60)
+
+
+@pytest.mark.long
+@pytest.mark.root
+def test_the_watchdog_promise_outlasts_both_daemons_while_a_resource_runs(pair):
+    with stand_in(pair.home / "dev") as device:
+        with (pair.home / "n1.yaml").open("a") as settings:
+            settings.write(f"self-fencing: watchdog\nself-fence: {{watchdog-device: {device.path}, state-dir: g}}\n")
+        pair.stop("n1")
+        pair.start("execd", "n1")
+        pair.start("daemon", "n1")
+        wait_until(lambda: pair.store.get("promises/n1") and not pair.store.get("executors/emptied/n1"), 60)
+        guards = [ProcessId.of(pid) for pid in descendants(pair.processes["daemon", "n1"].pid)]
+        try:
+            pair.apply(pair.define("r"), level="watchdog")
+            wait_until(lambda: pair.read("r-n1.state"), 60)
+            pair.stop("n1", ["daemon"])
+            time.sleep(RESTART_S + 1)
+            fed = device.fed()
+            wait_until(lambda: device.fed() > fed, 10)
+            pair.stop("n1", ["execd"])
+            wait_until(lambda: pair.list_changes() == ["start n1", "start n2"], 90, pair.list_changes)
+            fed = device.fed()
+            time.sleep(1)
+            assert (device.armed, device.fed()) == (True, fed)
+        finally:
+            for guard in guards:
+                guard.send(9)

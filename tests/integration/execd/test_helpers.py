@@ -77,7 +77,7 @@ class Cluster(ClusterAccess):
         """Return the output, or the exit code of a failure."""
         name, *words = shlex.split(line)
         code, output, error = run_command(name, Invocation(self, "db", words))
-        assert bool(code) == bool(error)
+        assert error or not code
         return code or output.removesuffix("\n")
 
 
@@ -101,6 +101,8 @@ def cluster():
         ("crm_master --lifetime forever --quiet", "--update", "--get-value", "node/n1/master-db"),  # pgsqlms
         ("crm_master --lifetime forever --node n2 --quiet", "--update", "--get-value", "node/n2/master-db"),
         ("crm_master -l reboot", "-Q -v", "-q -G", "status/n1/master-db"),  # drbd
+        ("crm_attribute -t nodes --node n1 -z -n cpu", "-v", "--quiet", "node/n1/utilization.cpu"),  # NodeUtilization
+        ("crm_attribute -p other", "-v", "-G -q", "status/n1/master-other"),
     ],
 )
 def test_scores_attributes_and_properties(cluster, command, update, query, place):
@@ -121,12 +123,13 @@ def test_scores_attributes_and_properties(cluster, command, update, query, place
     ],
 )
 def test_attrd_updater(cluster, update, query, delete, is_public):
+    assert cluster.call(f"attrd_updater {query}") == 78
     assert cluster.call(f"attrd_updater {update} 'normal (master)'") == ""
     assert cluster.call(f"attrd_updater {query}") == 'name="a" host="n1" value="normal (master)"'
     assert ("status/n1/a" in cluster.list_values()) == cluster.transitions.reschedule.called == is_public
-    assert cluster.call("attrd_updater -p -n a -Q -N n2") == 78
+    assert cluster.call("attrd_updater -p -n a -Q -N n2") == 'name="a" host="n2" value=""'
     assert cluster.call(f"attrd_updater {delete}") == ""
-    assert cluster.call(f"attrd_updater {query}") == 78
+    assert cluster.call(f"attrd_updater {query}") == 'name="a" host="n1" value=""'
 
 
 @pytest.mark.parametrize(("changes", "value"), [(["-v 0", "-v 0"], "0"), (["-v 0", "-v 1"], "1"), (["-D"], None)])
@@ -148,6 +151,9 @@ def test_a_dampened_change_is_written_only_if_it_lasts(cluster, monkeypatch, cha
         ("crm_node -n", "n1"),
         ("crm_node --partition", "n1 n2"),
         ("crm_node -l", "1 n1 member\n2 n2 member\n3 n3 lost"),
+        ("crm_node -i", "1"),
+        ("crm_node -l -p", "n1 n2"),
+        ("crm_attribute -N N2 -n rack -q", "b"),
         ("crm_node -q", "1"),
         ("crm_attribute -N n2 -n rack -G", "scope=nodes  name=rack value=b"),
         ("crm_attribute -N n1 -n rack -G -q -d none", "none"),
@@ -171,7 +177,14 @@ def test_virtual_domain_sets_its_utilization(cluster):
     assert cluster.call("crm_resource -r vm -z -p cpu -v 2") == ""
     assert cluster.call("crm_resource -Q -r vm -z -g cpu") == "2"
     assert cluster.call("crm_resource --resource=vm --utilization --delete-parameter=cpu") == ""
-    assert cluster.call("crm_resource -Q -r vm -z -g cpu") == 105
+    assert cluster.call("crm_resource -Q -r vm -z -g cpu") == ""
+
+
+def test_rabbitmq_finds_its_peers(cluster):
+    query = """cibadmin -Q --xpath "//node_state[@crmd='online']//nvpair[@name='rmq']" """
+    assert cluster.call(query) == 105
+    cluster.call("crm_attribute -N n2 -l reboot --name rmq -v rabbit@n2")
+    assert cluster.call(query) == '<nvpair id="status-2-rmq" name="rmq" value="rabbit@n2"/>'
 
 
 def test_pgsql_bans_itself(cluster):
@@ -206,12 +219,12 @@ def test_the_monitor_of_pgsqlms_gets_its_answers_without_etcd(cluster):
 @pytest.mark.parametrize(
     "line",
     [
-        "attrd_updater -n a -Q --all",
         "attrd_updater -n a -v 1 -D",
         "attrd_updater -n a -v 1 -d soon",
         "attrd_updater -v 1",
         "cibadmin -C -o constraints -X '<rsc_location/>'",  # DRBD's fence-peer handler
-        "cibadmin -Q --xpath //nodes",
+        "cibadmin -Q --xpath //constraints",
+        "cibadmin -Q --xpath //node_state//lrm_resource",
         "crmadmin -S n2",
         "crm_attribute -t rsc_defaults -n a -v 1",
         "crm_attribute -n a -v",

@@ -120,6 +120,7 @@ def cloned(meta: str) -> str:
 
 CONTAINER = "container-attribute-target"
 CORDON = "move-on-cordon"  # read by the planner, and tested there
+QUORUM = "no-quorum-policy"  # read by the executor, and tested in test_quorum_policy.py
 SCORES = {n: {"master-B": "10"} for n in ("n1", "n2")}
 META = {
     "allow-migrate": Asked("true", TAKES_META, active=ON_N1, constraints=located("A", "n3")),
@@ -249,7 +250,7 @@ CONTROLLER_VALUES = {
 }
 
 
-@pytest.mark.parametrize("name", used(CLUSTER))
+@pytest.mark.parametrize("name", [name for name in used(CLUSTER) if name != QUORUM])
 def test_every_cluster_option_changes_something(name: str) -> None:
     option = options.find(CLUSTER, name)
     assert option is not None
@@ -388,7 +389,7 @@ def with_default(*tables: dict[str, Option]) -> list[str]:
     return [o.name for o in found if o.default and not o.why_not and o.name not in RESOURCE_DEFAULTS]
 
 
-@pytest.mark.parametrize("name", with_default(CLUSTER))
+@pytest.mark.parametrize("name", [name for name in with_default(CLUSTER) if name != QUORUM])
 def test_a_cluster_options_default_is_what_holds_without_it(name: str) -> None:
     default = CLUSTER[name].default
     if name in LIMITS:

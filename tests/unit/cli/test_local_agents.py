@@ -5,6 +5,7 @@ from fixtures.scripted_ocf import AGENT, install_agent
 
 from hamgr.cli.main import main
 
+ADDRESS = "{id: %s, agent: 'ocf:heartbeat:IPaddr2', params: {ip: '2001:db8%s'}}"
 RESOURCE = f"{{id: a, agent: '{AGENT}', params: {{dir: /}}, operations: {{monitor: {{interval: 2s}}}}}}"
 
 
@@ -18,6 +19,11 @@ def installed(tmp_path, monkeypatch):
     ("resource", "code", "text"),
     [
         (RESOURCE.replace("monitor", "moniter"), 78, "has no action 'moniter'"),
+        ("{id: a, agent: 'upstart:cron'}", 78, "cannot run upstart:cron"),
+        ("{id: a, agent: 'service:cron'}", 0, "has no monitor"),
+        ("{id: a, agent: 'ocf:linbit:drbd'}", 0, "the stale copy can be promoted"),
+        (f"{ADDRESS % ('a', '::1')}, {ADDRESS % ('b', ':0::1')}", 78, "2001:db8::1 already belongs to resource a"),
+        (f"{ADDRESS % ('a', '::1')}, {ADDRESS % ('b', '::2')}", 0, "has no monitor"),
         (RESOURCE.replace("Scripted", "scripted"), 0, f"did you mean {AGENT}?"),
         (f"{{clone: c, promotable: true, of: {RESOURCE}}}", 0, "not monitored while promoted"),
     ],
@@ -25,7 +31,7 @@ def installed(tmp_path, monkeypatch):
 def test_verify_names_the_mistake(tmp_path, capsys, resource, code, text):
     file = tmp_path / "cluster.yaml"
     file.write_text(f"cluster: c\nnodes: [n1, n2]\nfencing: {{levels: [manual]}}\nresources: [{resource}]\n")
-    assert main(["verify", "--ask-agents", str(file)]) == code
+    assert main(["verify", str(file)]) == code
     assert text in capsys.readouterr().err
 
 

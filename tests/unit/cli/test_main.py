@@ -182,8 +182,8 @@ def test_two_resources_of_one_claim_are_refused(capsys, tmp_path, verb):
 def test_verify_names_what_no_node_can_run(capsys, tmp_path):
     resources = "{id: a, agent: 'nagios:x'}, {clone: c, of: {id: b, agent: 'upstart:x'}}, {id: d, agent: dummy}"
     (tmp_path / "c.yaml").write_text(f"cluster: c\nnodes: [n1]\nresources: [{resources}]\n")
-    assert main(["verify", "c.yaml"]) == 0
-    assert [line.partition(";")[0] for line in capsys.readouterr().err.splitlines()] == [
+    assert main(["verify", "c.yaml"]) == 78
+    assert [line.partition(";")[0] for line in capsys.readouterr().err.splitlines()[1:]] == [
         "resource a: hamgr cannot run nagios:x",
         "resource b: hamgr cannot run upstart:x",
     ]

@@ -74,6 +74,6 @@ def test_constraint_on_a_template_is_kept(imported):
     assert [location.rsc.id for location in run(file.to_cib(), 0).locations] == ["a"]
 
 
-def test_the_class_service_is_reported_with_its_replacements(imported):
+def test_the_class_service_is_a_local_resource(imported):
     _, notes = imported('<primitive id="a" class="service" type="cron"/>')
-    assert "resource a: replace service:cron with systemd:cron or lsb:cron" in notes
+    assert "resource a: list service:cron in executor.agents" in notes

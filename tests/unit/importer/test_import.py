@@ -136,8 +136,9 @@ def test_facts_that_nobody_configured_are_not_worth_a_word(cib_file: Path) -> No
 
 
 def test_the_command_prints_a_file_that_verify_accepts(
-    cib_file: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    cib_file: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setenv("OCF_ROOT", str(tmp_path))  # the CIB omits parameters that the real agents require
     assert run(["import", str(cib_file), "--cluster", "shop"]) == 0
     printed = capsys.readouterr()
     assert load_yaml(printed.out, "printed").cluster == "shop"

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
+from dataclasses import replace
 
 from hamgr.controller.execution.local.calls import Calls, Sent
 from hamgr.controller.execution.local.meta import PREFIX
 from hamgr.controller.nodes.executors import Executors
 from hamgr.executor.agent import RAN_HERE, ActionContext, ActionResult, ActionTimeout, Agent
-from hamgr.executor.metadata import Action, Metadata
-from hamgr.executor.ocf import Ocf
-from hamgr.local.protocol import Call, Reply
+from hamgr.executor.metadata import Action, Metadata, Parameter
+from hamgr.executor.ocf import RUNS, Ocf
+from hamgr.local.protocol import DESCRIBING_TASKS, Call, Reply
 from hamgr.masking import is_secret_name
 from hamgr.store.errors import StoreUnavailable
 from hamgr.tracing import TRACING
@@ -29,6 +30,10 @@ class LocalAgent(Agent):
         self._name = name
         self._calls = calls
         self._executors = executors
+        if (names := executors.restart_params.get(name)) is not None:
+            parameters = tuple(Parameter(each, "") for each in names.split())
+            actions = (*self.metadata.actions, Action("reload-agent", 20))
+            self.metadata = replace(self.metadata, parameters=parameters, actions=actions)  # type: ignore[misc]
 
     def to_record(self, params: Mapping[str, str]) -> dict[str, str]:
         return {name: value for name, value in params.items() if not is_secret_name(name)}
@@ -65,6 +70,8 @@ class LocalAgent(Agent):
             while not ctx.over():
                 time.sleep(min(_POLL_S, ctx.left_s()))
             raise StoreUnavailable(reply.reason)
+        if action in DESCRIBING_TASKS and not ctx.interval_ms and reply.rc in RUNS:
+            self._executors.restart_params[self._name] = reply.restart_params
         return _to_result(action, reply)
 
     def _answer_without_executor(self, action: str, ctx: ActionContext) -> ActionResult:

@@ -9,6 +9,7 @@ from contextlib import suppress
 
 from hamgr.controller.execution.local.agent import LocalAgent
 from hamgr.controller.execution.local.calls import Calls
+from hamgr.controller.execution.local.lifecycle import follow_executors
 from hamgr.controller.execution.local.updates import record_update
 from hamgr.controller.parts import Parts
 from hamgr.local.protocol import EXECUTORS, REPLIES, UPDATES, Update, parse
@@ -51,6 +52,7 @@ class ExecutorLink:
         if (seen := (parts.executors.declared.copy(), parts.executors.present.copy())) != self._seen:
             self._seen = seen
             parts.transitions.ask_again("a node's executor has started or stopped")
+        follow_executors(parts)
         while self._updates:
             change = self._updates.popleft()
             if update := parse(Update, change.value):

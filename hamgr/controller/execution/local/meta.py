@@ -8,9 +8,9 @@ from itertools import count
 
 from hamgr.cib import booleans
 from hamgr.cib.instances import base_of, number_of
-from hamgr.cib.model import Cib, Clone
+from hamgr.cib.model import Cib, Clone, Location
 from hamgr.cib.roles import PROMOTED, UNPROMOTED, role_of
-from hamgr.cluster.tree import inherit_meta, whole_of
+from hamgr.cluster.tree import flatten, inherit_meta, list_ancestry, whole_of
 from hamgr.executor.operations import Op
 from hamgr.scheduler.transition import GraphAction
 
@@ -73,9 +73,18 @@ def _list_instances(resource: str, size: int, planned: Sequence[GraphAction], ci
     words = {
         "inactive_resource": [name for number in range(size) if (name := f"{resource}:{number}") not in active],
         "all_uname": [node.name for node in cib.nodes],
-        "available_uname": [node.name for node in cib.nodes],
+        "available_uname": _list_available_nodes(resource, cib),
     }
     for name, places in lists.items():
         words[f"{name}_resource"] = [instance for instance, _ in sorted(places)]
         words[f"{name}_uname"] = [node for _, node in sorted(places)]
     return {f"notify_{name}": " ".join(each) or " " for name, each in words.items()}
+
+
+def _list_available_nodes(resource: str, cib: Cib) -> list[str]:
+    """In an opt-in cluster, only the nodes that a location names. As in Pacemaker, a ban removes no node."""
+    names = {each.id for each in list_ancestry(cib, resource)}
+    named = {each.node for each in cib.constraints if isinstance(each, Location) and each.rsc in names}
+    is_opt_in = not booleans.is_true(flatten(cib.options).get("symmetric-cluster", "true"))
+    is_limited = is_opt_in and named and all(named)  # a rule or a pattern may match any node
+    return [node.name for node in cib.nodes if node.name in named or not is_limited]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from hamgr.cib import history
 from hamgr.cluster.membership import UP
 from hamgr.cluster.overrides import UTILIZATION_PREFIX, Overrides, Signature
+from hamgr.controller.execution.local.lifecycle import reprobe
 from hamgr.controller.parts import Parts
 from hamgr.local import protocol
 from hamgr.local.protocol import Update
@@ -14,6 +15,10 @@ def record_update(parts: Parts, update: Update) -> None:
     """An update from a node that is down, or from an earlier boot, is dropped."""
     state = parts.cluster_state
     if state.membership(update.sender) not in UP or update.boot_id != parts.executors.get_boot_id(update.sender):
+        return
+    if update.kind == protocol.REPROBE:
+        if parts.cluster.configuration is not None:
+            reprobe(parts, update.sender, [update.owner])
         return
     before = (state.overrides.entries(), state.state(update.owner).attributes)
     if update.kind != protocol.TRANSIENT:
@@ -31,6 +36,8 @@ def _override(overrides: Overrides, update: Update) -> Overrides:
     match update.kind:
         case protocol.PERMANENT:
             return overrides.node_attribute(update.owner, update.name, update.value)
+        case protocol.NODE_UTILIZATION:
+            return overrides.node_attribute(update.owner, UTILIZATION_PREFIX + update.name, update.value)
         case protocol.PROPERTY:
             return overrides.option(update.name, update.value)
         case protocol.UTILIZATION:

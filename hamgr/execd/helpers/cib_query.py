@@ -1,0 +1,73 @@
+"""`cibadmin --query`, for cluster properties, nodes and node attributes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from copy import deepcopy
+from xml.etree import ElementTree as ET
+
+from hamgr.cib import booleans, history
+from hamgr.cib.model import Cib
+from hamgr.cluster.tree import attributes_of, flatten
+from hamgr.execd.helpers.command import NO_SUCH_OBJECT, CommandFailed, Invocation
+from hamgr.execd.helpers.nodes import number_nodes
+from hamgr.local.protocol import PRIVATE_PREFIX
+
+# Any other path is refused. It could match in Pacemaker's CIB, so "no such object" would be a wrong answer.
+_TESTS = r"""(\[@(id|uname|name|value|in_ccm|crmd|join|expected)(='[^']*'|="[^"]*")?\])*"""
+_SECTIONS = "crm_config|cluster_property_set|nodes|node|node_state|transient_attributes"
+_SUPPORTED_PATH = re.compile(
+    rf"(//?(cib|configuration|status))*(//?({_SECTIONS}){_TESTS})+(//?(instance_attributes|nvpair){_TESTS})*"
+)
+
+
+def cibadmin(call: Invocation) -> str:
+    options = call.parse("query Q", "local l", "xpath A=", "scope o=")
+    if "query" not in options:
+        raise CommandFailed("it needs --query")
+    path = options.get("xpath") or (f"//{options['scope']}" if "scope" in options else "")
+    if path and not _SUPPORTED_PATH.fullmatch(path):
+        raise CommandFailed("a path can only select properties, nodes and node attributes, by [@name='value']")
+    matches = list(dict.fromkeys(_build_document(call.cluster.read_cib()).iterfind(f".{path or '/cib'}")))
+    if not matches:
+        raise CommandFailed("Call cib_query failed (-6): No such device or address", NO_SUCH_OBJECT)
+    answer = matches[0]
+    if len(matches) > 1:
+        answer = ET.Element("xpath-query")
+        answer.extend(map(deepcopy, matches))
+    ET.indent(answer)
+    return ET.tostring(answer, encoding="unicode").replace(" />", "/>")
+
+
+def _build_document(cib: Cib) -> ET.Element:
+    document, ids = ET.Element("document"), number_nodes(cib)
+    root = ET.SubElement(document, "cib")
+    configuration, status = ET.SubElement(root, "configuration"), ET.SubElement(root, "status")
+    properties, nodes = ET.SubElement(configuration, "crm_config"), ET.SubElement(configuration, "nodes")
+    _add_values(properties, "cluster_property_set", "cib-bootstrap-options", flatten(cib.options))
+    for node in cib.nodes:
+        number, state = ids[node.name], history.node_state(cib, node.name)
+        element = ET.SubElement(nodes, "node", id=number, uname=node.name)
+        _add_values(element, "instance_attributes", f"nodes-{number}", attributes_of(node))
+        element = ET.SubElement(
+            status,
+            "node_state",
+            id=number,
+            uname=node.name,
+            in_ccm=booleans.text(bool(state.in_ccm)),
+            crmd="online" if state.crmd else "offline",
+            join=state.join or "down",
+            expected=state.expected or "down",
+        )
+        public = {name: value for name, value in state.attributes.items() if not name.startswith(PRIVATE_PREFIX)}
+        transient = ET.SubElement(element, "transient_attributes", id=number)
+        _add_values(transient, "instance_attributes", f"status-{number}", public)
+    return document
+
+
+def _add_values(parent: ET.Element, tag: str, set_id: str, values: Mapping[str, str]) -> None:
+    if values:
+        element = ET.SubElement(parent, tag, id=set_id)
+        for name, value in values.items():
+            ET.SubElement(element, "nvpair", id=f"{set_id}-{name}", name=name, value=value)

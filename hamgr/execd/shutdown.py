@@ -1,0 +1,69 @@
+"""Has the leader move this node's resources away before the machine shuts down."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from hamgr.api.exits import Exit
+from hamgr.api.requests import AskRest
+from hamgr.cli.exits import CommandError
+from hamgr.cli.leader_client import ask_through
+from hamgr.cli.waiting import until_rest
+from hamgr.cluster.local_proofs import list_unstopped
+from hamgr.cluster.state import STATE, recorded
+from hamgr.local.protocol import PRESENT, SHUTDOWN
+from hamgr.store.errors import StoreError
+from hamgr.store.store import Store
+
+_POLL_S = 0.5
+_NO_PROGRESS_S = 30.0  # covers a change of leader
+_TAKEOVER_S = 30.0
+
+
+@dataclass(frozen=True, slots=True)
+class ShutdownRequest:
+    """A file that the running executor reports to the leader. It counts for one boot."""
+
+    directory: Path
+    boot_id: str
+
+    def make(self) -> None:
+        self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (self.directory / "shutdown").write_text(self.boot_id)
+
+    def cancel(self) -> None:
+        (self.directory / "shutdown").unlink(missing_ok=True)
+
+    def is_made(self) -> bool:
+        with suppress(FileNotFoundError):
+            return (self.directory / "shutdown").read_text() == self.boot_id
+        return False
+
+
+def await_empty_node(store: Store, node: str) -> None:
+    """Wait for as long as the leader works on the request. Raises CommandError if resources are left."""
+    progress_at, obstacle = time.monotonic(), ""
+    while time.monotonic() - progress_at < _NO_PROGRESS_S:
+        try:
+            state, has_executor = recorded(store.read(STATE)).state(node), store.get(PRESENT + node) is not None
+            left, is_accepted = ", ".join(list_unstopped(state)), SHUTDOWN in state.attributes
+            if not left and not (has_executor and state.in_ccm):
+                return
+            if not left and is_accepted:
+                with suppress(CommandError, StoreError):  # this node may be the leader that starts them elsewhere
+                    until_rest(store, _TAKEOVER_S, with_starts=False)
+                return
+            if not has_executor:
+                obstacle = "hamgr-execd is not running"
+            elif not is_accepted:
+                obstacle = "no leader has accepted the request"
+            else:
+                obstacle = f"the leader does not stop {left}: see `hamgr why`, and check for maintenance"
+                progress_at = time.monotonic() if ask_through(store, AskRest()).doing else progress_at
+        except StoreError as error:
+            obstacle = str(error)
+        time.sleep(_POLL_S)
+    raise CommandError(f"cannot move the resources of {node}: {obstacle}", Exit.UNAVAILABLE)

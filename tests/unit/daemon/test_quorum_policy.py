@@ -1,0 +1,56 @@
+"""What an executor does with its resources while it cannot reach etcd."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from hamgr.clusterfile.load import load_yaml
+from hamgr.execd import quorum
+from hamgr.execd.ledger import Instance, Ledger
+from hamgr.local.protocol import Call, Reply
+
+FILE = """
+cluster: shop
+nodes: [n1, n2]
+fencing: {levels: [manual]}
+resources:
+  - {clone: set, promotable: true, meta: {notify: true}, of: {id: disk, agent: "ocf:test:a"}}
+  - {group: app, members: [{id: fs, agent: "ocf:test:a"}, {id: db, agent: "ocf:test:a"}]}
+  - {id: unmanaged, agent: "ocf:test:a", meta: {is-managed: false}}
+constraints:
+  - order: {first: set, first-action: promote, then: app, then-action: start}
+"""
+
+
+@pytest.mark.parametrize(
+    ("options", "failing", "expected"),
+    [
+        ("", "", []),
+        ("no-quorum-policy: freeze", "", []),
+        ("no-quorum-policy: stop, maintenance-mode: true", "", []),
+        ("no-quorum-policy: stop", "", ["stop db", "stop fs", "demote disk", "stop disk"]),
+        ("no-quorum-policy: demote", "", ["stop db", "stop fs", "demote disk"]),
+        ("no-quorum-policy: stop", "fs", ["stop db", "stop fs"]),
+    ],
+)
+def test_only_an_explicit_policy_acts_and_it_keeps_the_order(tmp_path, monkeypatch, options, failing, expected):
+    cib = load_yaml(f"{FILE}options: {{{options}}}", "test").to_live_cib()
+    done, written, now, ledger = [], [], 0, Ledger(tmp_path, "boot")
+    monkeypatch.setattr(quorum, "time", SimpleNamespace(monotonic=lambda: now, time=lambda: now))
+    for name in ("fs", "disk", "db", "unmanaged"):
+        ledger.save(Instance(Call(1, "boot", "ocf:test:a", name, "start", 1), True))
+
+    def perform(call, _launcher):
+        done.append(f"{call.task} {call.instance}")
+        return Reply(int(call.instance == failing))
+
+    cluster = SimpleNamespace(node="n1", read_applied_file=lambda: cib, read_cib=lambda: cib, write=written.append)
+    policy = quorum.QuorumPolicy(cluster, ledger, tmp_path, perform, 10)
+    policy.advance()
+    assert done == []
+    now = 10
+    policy.advance()
+    assert done == expected
+    policy.note_contact()
+    policy.advance()
+    assert {update.owner for update in written} == {line.split()[1] for line in expected}
