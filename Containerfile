@@ -1,6 +1,7 @@
 # hamgr in a container, for config/chart: podman build -t REPOSITORY/hamgr:TAG .
 # To fence by level `node` from it: --build-arg AGENTS=fence-agents (Debian's; docs/fencing.md says how devices get their secrets).
-ARG PYTHON=python:3.12-slim-bookworm
+# The same Python version as Debian 12's, which `make image` packs and the tests run on.
+ARG PYTHON=python:3.11-slim-bookworm
 
 FROM ${PYTHON} AS build
 WORKDIR /src
@@ -16,6 +17,7 @@ RUN sed -nE 's/^([^ #]+==[^ ]+).*/\1/p' requirements.lock > /tmp/versions \
 FROM ${PYTHON}
 ARG AGENTS=""
 RUN if [ -n "$AGENTS" ]; then apt-get update && apt-get install -y --no-install-recommends $AGENTS && rm -rf /var/lib/apt/lists/*; fi
+RUN echo nonroot:x:65532:65532::/:/bin/sh >> /etc/passwd && echo nonroot:x:65532: >> /etc/group
 COPY --from=build /opt/hamgr /opt/hamgr
 ENV PATH=/opt/hamgr/bin:$PATH PYTHONDONTWRITEBYTECODE=1
 USER 65532:65532

@@ -45,9 +45,22 @@ test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two co
 test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-local-examples ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds
+test-long: setup-local-examples ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
-	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS)
+	failed=0; \
+	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS) || failed=$$?; \
+	$(MAKE) test-pythons || failed=$$?; \
+	exit $$failed
+
+.PHONY: test-pythons lint-workflows dist
+test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge
+	@failed=0; for version in $(or $(PYTHONS),3.12 3.13 3.14); do \
+	  python=$$(tools/conda-program python$$version python=$$version) && \
+	  $(MAKE) unit PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
+	done; exit $$failed
+
+lint-workflows: ## check the GitHub Actions workflows with actionlint
+	actionlint=$$(tools/conda-program actionlint actionlint) && "$$actionlint" .github/workflows/*.yaml
 
 test-newest: ## run the tests with the newest Python packages that pyproject.toml allows, in an environment of their own
 	@$(MAKE) test VENV=build/newest NEWEST=1
@@ -85,6 +98,14 @@ deb: setup-tests ## a Debian package for the Python of this Debian: build/deb/ha
 
 image: setup ## the hamgr container image as an OCI archive, build/hamgr-image.tar, without a container engine (IMAGE=REPOSITORY/hamgr:TAG)
 	@$(BIN)/python -m hamgr_sandbox.oci $(or $(IMAGE),localhost/hamgr:$(shell sed -n "s/^appVersion: //p" config/chart/Chart.yaml)) build/hamgr-image.tar
+
+dist: setup ## the wheel, the Helm chart and the image, with checksums, in build/dist
+	rm -rf build/dist build/lib
+	$(BIN)/pip wheel --quiet --disable-pip-version-check --no-deps --no-build-isolation --wheel-dir build/dist .
+	helm=$$(tools/conda-program helm kubernetes-helm=4.2.0) && "$$helm" package config/chart --destination build/dist
+	$(MAKE) image
+	cp build/hamgr-image.tar build/dist
+	cd build/dist && sha256sum -- * > SHA256SUMS
 
 manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 	$(BIN)/python tools/manifests.py
