@@ -11,6 +11,7 @@ COPY agents agents
 COPY sandbox sandbox
 # The versions of the lock, without its hashes: pip takes none for what it builds from this directory.
 RUN sed -nE 's/^([^ #]+==[^ ]+).*/\1/p' requirements.lock > /tmp/versions \
+ && rm -f hamgr/_version.py \
  && python -m venv /opt/hamgr \
  && /opt/hamgr/bin/pip install --no-cache-dir --constraint /tmp/versions .
 
