@@ -10,6 +10,8 @@ unexport PYTHONDONTWRITEBYTECODE
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
+# make test and make test-pythons run these too; make unit leaves them out.
+SIMULATIONS = tests/scheduler/differential tests/unit/sandbox $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py))
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
 .PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
@@ -53,10 +55,10 @@ test-long: setup-local-examples ## the tests that make test leaves out: the Debi
 	exit $$failed
 
 .PHONY: test-pythons lint-workflows dist
-test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge
+test-pythons: ## all unit tests on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge
 	@failed=0; for version in $(or $(PYTHONS),3.12 3.13 3.14); do \
 	  python=$$(tools/conda-program python$$version python=$$version) && \
-	  $(MAKE) unit PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
+	  $(MAKE) unit SIMULATIONS= PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
 	done; exit $$failed
 
 lint-workflows: ## check the GitHub Actions workflows with actionlint
@@ -82,7 +84,7 @@ lint: setup ## ruff, mypy, import-linter
 	$(BIN)/lint-imports
 
 unit: setup ## only the fast tests, in parallel
-	$(SIDE_BY_SIDE) -n 3 -m "not long" tests/unit tests/scheduler $(PYTEST_ARGS)
+	$(SIDE_BY_SIDE) -n 3 -m "not long" $(addprefix --ignore=,$(SIMULATIONS)) tests/unit tests/scheduler $(PYTEST_ARGS)
 
 docs: setup ## regenerate docs/agents.md, docs/reference-options.md, several tables, pictures
 	$(BIN)/python tools/agent_docs.py
