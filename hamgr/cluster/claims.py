@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Colocation, Order, Primitive
@@ -14,6 +15,7 @@ from hamgr.cluster.ties import bound_to
 from hamgr.cluster.tree import Configured, primitives, values_of
 from hamgr.clusterfile.agents import Agents, name_of
 from hamgr.kube.objects import Obj, pod_name
+from hamgr.kube.volumes import is_for_one_writer
 
 Claim = tuple[str, str]
 """(namespace, name)"""
@@ -113,6 +115,39 @@ def shared_claims(cib: Cib, workloads: Mapping[Source, Obj]) -> Iterator[tuple[C
     for claim, ids in users.items():
         if len(ids) > 1:
             yield claim, tuple(ids)
+
+
+@dataclass(frozen=True, slots=True)
+class Sharing:
+    """A disk that the pods of several resources write to. first: who may have it; others: who is not started."""
+
+    claim: Claim
+    first: str
+    others: tuple[str, ...]
+    both: bool  # more than one is on record as running
+    why: str
+
+
+def shared_disks(
+    cib: Cib, workloads: Mapping[Source, Obj], access: Mapping[Claim, Sequence[str]], active: Collection[str]
+) -> Iterator[Sharing]:
+    """Disks of one writer that several resources would write to, by what their templates really name.
+
+    access: the access modes of each claim. active: the resources that are on record as running: the first of them keeps
+    the disk, else the first in the file has it.
+    """
+    for claim, ids in shared_claims(cib, workloads):
+        modes = access.get(claim, ())
+        if not is_for_one_writer(modes):
+            continue
+        running = [name for name in ids if name in active]
+        first = (running or ids)[0]
+        others = tuple(name for name in ids if name != first)
+        why = (
+            f"the pods of {listed(ids)} all write to claim {'/'.join(claim)} ({', '.join(modes)}), which allows only "
+            "one writer"
+        )
+        yield Sharing(claim, first, others, len(running) > 1, why)
 
 
 def refused_sharing(cib: Cib, agents: Agents) -> Iterator[str]:

@@ -38,11 +38,11 @@ from hamgr.controller.fencing.progress import FenceProgress
 from hamgr.controller.fencing.results import FenceResults
 from hamgr.controller.parts import Parts
 from hamgr.controller.pods.auditor import Auditor, Ending
+from hamgr.controller.round.facts import FactGatherer
 from hamgr.controller.round.isolation import Isolations
 from hamgr.controller.round.leaving_nodes import LeavingNodes
 from hamgr.controller.round.node_monitor import NodeMonitor
 from hamgr.controller.round.scheduling import Scheduling
-from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference, Standbys
 from hamgr.controller.standby.warming import Warming
 from hamgr.controller.state.history_repair import HistoryRepair
@@ -115,12 +115,12 @@ class Leader:
             *(parts, self._actions, self.waiting, self.refusals, self._standby_preference, self._history_repair),
             fenced=lambda: [record.target.node for record in fences.running],
         )
-        self._start_rules = StartRules(parts, disks, self.waiting, fences)
+        self._gatherer = FactGatherer(parts, disks, self.waiting, fences)
         self._scheduling = Scheduling(
             parts,
             fences,
             self._history_repair,
-            self._start_rules,
+            self._gatherer,
             self.refusals,
             self._standby_preference,
             self.waiting,
@@ -293,7 +293,7 @@ class Leader:
         self._device_reports.advance()
         self.waiting.ask()
         self.start_checks.advance()
-        self._start_rules.look_at_nodes()
+        self._gatherer.look_at_nodes()
         effects, self._postponed = self._postponed, []
         if self._transitions.run is not None:
             if self._scheduling.is_overdue(self._transitions.run):

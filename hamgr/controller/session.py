@@ -288,7 +288,11 @@ class LeaderSession:
     def calm(self) -> bool:
         """Idle, no start waits, and all other nodes are heard: nothing that is urgent is found by the clock alone."""
         others = (node for node in self._parts.cluster.nodes if node != self._leadership.node)
-        return self.idle and not self._leader.waiting.rules() and all(map(self._parts.observations.is_heard, others))
+        return (
+            self.idle
+            and not self._leader.waiting.list_reasons()
+            and all(map(self._parts.observations.is_heard, others))
+        )
 
     def is_concerned(self, obj: Obj) -> bool:
         """Whether a change of the object is worth a round: not in a namespace without resources. From any thread."""

@@ -162,7 +162,7 @@ def is_terminating(obj: Mapping[str, Any]) -> bool:
 def listed_in(spec: Mapping[str, Any], field: str) -> list[dict[str, Any]]:
     """The mappings in a list of a pod spec, whatever else somebody has written there."""
     listed = spec.get(field)
-    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []
+    return [each for each in listed if isinstance(each, dict)] if isinstance(listed, list | tuple) else []
 
 
 def controller_of(obj: Mapping[str, Any]) -> Obj:

@@ -15,14 +15,14 @@ from hamgr.cluster import node_rules, overrides, records
 from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile import agents
-from hamgr.planner import snapshot
+from hamgr.planner import facts, snapshot
 from hamgr.scheduler import transition
 
 T = TypeVar("T")
 
 TYPE = "$type"
 _MAX_UNPACKED = 64 * 2**20
-_MODULES = (agents, directives, model, node_rules, overrides, records, snapshot, transition)
+_MODULES = (agents, directives, facts, model, node_rules, overrides, records, snapshot, transition)
 
 
 def _name_class(cls: type) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from hamgr.cluster.records import Records
 from hamgr.clusterfile.load import ClusterFile
@@ -22,7 +21,6 @@ class Inventory:
     members: frozenset[str] = frozenset()  # run hamgrd
     ready: frozenset[str] = frozenset()  # have a Ready kubelet
     deleted: frozenset[str] = frozenset()  # members and nodes on record without a Node object
-    restrictions: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)  # cordons and taints, as in `spec`
 
 
 def select_nodes(file: ClusterFile, records: Records, inventory: Inventory) -> ClusterFile:

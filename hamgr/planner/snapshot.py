@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
@@ -13,10 +12,10 @@ from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.storage_times import DiskTimes
-from hamgr.cluster.taints import renew_taint_rules
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.planner.facts import Facts
 from hamgr.planner.node_set import Inventory, select_nodes
 from hamgr.scheduler.transition import GraphAction
 
@@ -49,13 +48,13 @@ class Activity:
     redefined: frozenset[tuple[str, str]] = frozenset()  # (instance, node) that a probe would no longer find
 
     # Kubernetes
-    bans: tuple[NodeRule, ...] = ()  # cordons, taints, missing objects; before any is relaxed
+    facts: Facts | None = None
+    bans: tuple[NodeRule, ...] = ()  # in place of facts: from the records, or from a leader of version 0.2
     recheck_waits: bool = False  # a request came in since the starts that wait were last known to be wanted
     warm_pods: Mapping[str, str] = field(default_factory=dict)  # resource: node of its warm parked pod
     started_pods: Mapping[str, str] = field(default_factory=dict)  # the same, where it has the disk and is not probed
     spare_nodes: frozenset[str] = frozenset()  # alive, and not in the cluster file
     inventory: Inventory = field(default_factory=Inventory)
-    tolerations: Mapping[str, tuple[Any, ...]] = field(default_factory=dict)  # of workloads, by NAMESPACE/KIND/NAME
 
     # Checks before voluntary stops
     checked_agents: frozenset[str] = frozenset()  # those with the action `check-start`
@@ -105,11 +104,7 @@ class Snapshot:
         joining = (node.name for node in configuration.nodes if node.name in self.activity.spare_nodes)
         joined = self.with_states(history.member_up(NodeState(name)) for name in joining)
         overrides = self.records.overrides.of_configured(configuration)
-        bans = renew_taint_rules(
-            self.activity.bans, configuration, self.activity.inventory.restrictions, self.activity.tolerations
-        )
-        activity = replace(self.activity, bans=bans)
-        return replace(joined, configured=Configured.of(configuration), activity=activity).with_overrides(overrides)
+        return replace(joined, configured=Configured.of(configuration)).with_overrides(overrides)
 
     def with_states(self, states: Iterable[NodeState]) -> Snapshot:
         """Return the snapshot with these node states, and with the memberships that they imply."""

@@ -13,14 +13,13 @@ from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource, ResourceHistory
-from hamgr.cluster.claims import Claim
+from hamgr.cluster.claims import Claim, Sharing
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.pod_specs import Source, claims_used, find_bars
 from hamgr.cluster.removal import running_on
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.disks import Disks, lenders
-from hamgr.controller.disks.findings import Sharing
 from hamgr.controller.disks.template_changes import TemplateChanges
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts

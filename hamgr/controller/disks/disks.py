@@ -3,28 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
-from typing import Any
 
 from hamgr.api.status import Finding
 from hamgr.cib import history
 from hamgr.cib.model import Cib
-from hamgr.cluster.claims import Claim
+from hamgr.cluster.claims import Claim, Sharing, shared_disks
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.membership import MembershipState
-from hamgr.cluster.node_rules import NO_DRIVER, SHARED, NodeRule
+from hamgr.cluster.memo import Memo
 from hamgr.cluster.pod_specs import Source, claims_used, source_of
 from hamgr.cluster.removal import running_on
 from hamgr.cluster.tree import primitives
 from hamgr.controller.disks import findings
-from hamgr.controller.disks.findings import Sharing
 from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.nodes import lacking_drivers
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
+from hamgr.kube.volumes import access_modes
+from hamgr.planner.facts import ClaimFacts, trim_workload
 from hamgr.planner.placement.template_bars import Choice
 from hamgr.scheduler.unpack.status import unpack
 
@@ -39,6 +37,7 @@ class Disks:
         self._now = parts.now
         self._cache = cache
         self._workloads = workloads
+        self._trimmed = Memo[dict[str, Obj]]()
         self.timing = DiskTiming(parts, cache, workloads)
         self.template_choices: Mapping[str, Choice] = {}  # kept current by `DiskCare`
         self.misfits: Mapping[str, str] = {}  # likewise: why a resource's new template fits no available node
@@ -48,10 +47,16 @@ class Disks:
         for source in {source for name, source in lenders(self._cluster.cib()).items() if name in resources}:
             self._workloads.refresh(source)
 
-    def list_tolerations(self) -> dict[str, tuple[Any, ...]]:
-        """Return those of the workloads that have any, by NAMESPACE/KIND/NAME."""
-        specs = ((source, one["spec"]["template"]["spec"]) for source, one in self._workloads.known().items())
-        return {"/".join(source): tuple(spec["tolerations"]) for source, spec in specs if spec.get("tolerations")}
+    def describe_workloads(self) -> dict[str, Obj]:
+        known = self._workloads.known()
+        return self._trimmed.of((known,), lambda: {"/".join(name): trim_workload(each) for name, each in known.items()})
+
+    def describe_claims(self) -> dict[str, ClaimFacts]:
+        disks = {} if self._cache is None else self.of(self._cluster.cib(), self._cache)
+        return {
+            "/".join(claim): ClaimFacts(tuple(access_modes(pvc)), csi_source(pv or {}).get("driver", ""))
+            for claim, (pvc, pv) in disks.items()
+        }
 
     def findings(self, cib: Cib) -> Iterator[Finding]:
         """For the status. From any thread."""
@@ -79,41 +84,14 @@ class Disks:
         yield from findings.reclaim_policies(disks)
         yield from findings.multi_attach_disks(disks)
 
-    def second_users(self, cib: Cib) -> tuple[NodeRule, ...]:
-        """That what would write to a disk beside another resource is started nowhere."""
-        shared = (NodeRule(SHARED, name, "", found.why) for found in self.shared(cib) for name in found.others)
-        return (*shared, *kept_disks(cib, int(self._now())))
-
-    def without_driver(self, cib: Cib, nodes: Mapping[str, Mapping[str, Any]]) -> Iterator[NodeRule]:
-        """That nothing is started on one of these Nodes which lacks the CSI driver of its disk.
-
-        What has a disk of that driver there already is not to be moved for a small failure beside it, least of all
-        while nothing can be unmounted.
-        """
-        lacking = {name: found for name, node in nodes.items() if (found := lacking_drivers(node, nodes.values()))}
-        if self._cache is None or not lacking:
-            return
-        known, agents, disks = self._workloads.known(), self._cluster.agents, self.of(cib, self._cache)
-        pvs = {claim: csi_source(pv or {}) for claim, (_, pv) in disks.items()}
-        needs = {one.id: {pvs[c].get("driver") for c in claims_used(one, known, agents)} for one in primitives(cib)}
-        states = (history.node_state(cib, node) for node in lacking)
-        there = {state.name: {entry.id for entry in state.resources if history.may_run(entry)} for state in states}
-        for top in cib.resources:
-            own = [one.id for one in primitives(replace(cib, resources=(top,)))]
-            drivers = set().union(*(needs[name] for name in own))
-            for node in sorted(lacking):
-                in_use = (needs[name] for name in own if name in there[node])
-                if missing := (lacking[node] & drivers).difference(*in_use):
-                    yield NodeRule(NO_DRIVER, top.id, node, f"node {node} lacks the CSI driver {min(missing)}")
-
     def shared(self, cib: Cib) -> list[Sharing]:
         """The disks that several resources would write to."""
         if self._cache is None:
             return []
-        claims = {(namespace_of(claim), name_of(claim)): claim for claim in self._cache.list(PVC)}
+        modes = {(namespace_of(claim), name_of(claim)): access_modes(claim) for claim in self._cache.list(PVC)}
         entries = (entry for state in cib.node_states for entry in state.resources if history.is_active(entry))
         active = {entry.id for entry in entries}
-        return list(findings.shared_disks(cib, self._workloads.known(), claims, active))
+        return list(shared_disks(cib, self._workloads.known(), modes, active))
 
     def foreign_uses(self, cib: Cib) -> dict[str, str]:
         """The resources that hold or mount a disk which a foreign pod uses, each with `DISK: what uses it`. None of
@@ -196,28 +174,6 @@ class Disks:
             volume = str(((pvc or {}).get("spec") or {}).get("volumeName") or "")
             found[namespace, name] = (pvc, cache.get(PV, volume) if volume else None)
         return found
-
-
-def kept_disks(cib: Cib, now: int) -> Iterator[NodeRule]:
-    """That nothing is started on a disk which an instance still has by an earlier definition, and is not stopped: its
-    node is in maintenance, say. Other such instances are stopped before (`hamgr.planner.ordering.disks`).
-
-    now: seconds since the epoch.
-    """
-    uses = {primitive.id: holdings_of(primitive).exclusive for primitive in primitives(cib)}
-    kept = {
-        (entry.id, state.name): holdings_of(entry.started).exclusive - uses.get(entry.id, frozenset())
-        for state in cib.node_states
-        for entry in state.resources
-        if entry.started is not None and history.is_active(entry)
-    }
-    if not any(kept.values()):
-        return
-    for node in unpack(cib, now).nodes:
-        for instance in (each.history_id for each in node.running if not each.managed):
-            for name, wanted in uses.items():
-                if name != instance and wanted & kept.get((instance, node.name), frozenset()):
-                    yield NodeRule(SHARED, name, "", f"{instance} has its disk on {node.name}, and is unmanaged there")
 
 
 def lenders(cib: Cib) -> dict[str, Source]:

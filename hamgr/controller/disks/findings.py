@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
-from hamgr.cib.model import Cib
-from hamgr.cluster.claims import Claim, listed, shared_claims
+from hamgr.cluster.claims import Claim, Sharing, listed
 from hamgr.cluster.pod_specs import Source
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
@@ -109,39 +107,6 @@ def misfit_templates(misfits: Mapping[str, str]) -> Iterator[Finding]:
     for resource, why in misfits.items():
         text = f"the new template of {resource} fits no available node ({why}): it cannot be restarted or moved"
         yield Finding("start-impossible", f"{text}, and fails over with the previous one", resource=resource)
-
-
-@dataclass(frozen=True, slots=True)
-class Sharing:
-    """A disk that the pods of several resources write to. first: who may have it; others: who is not started."""
-
-    claim: Claim
-    first: str
-    others: tuple[str, ...]
-    both: bool  # more than one is on record as running
-    why: str
-
-
-def shared_disks(
-    cib: Cib, workloads: Mapping[Source, Obj], claims: Mapping[Claim, Obj], active: Collection[str]
-) -> Iterator[Sharing]:
-    """Disks of one writer that several resources would write to, by what their templates really name.
-
-    claims: the claims that exist, by name. active: the resources that are on record as running: the first of them keeps
-    the disk, else the first in the file has it.
-    """
-    for claim, ids in shared_claims(cib, workloads):
-        modes = access_modes(claims.get(claim))
-        if not is_for_one_writer(modes):
-            continue
-        running = [name for name in ids if name in active]
-        first = (running or ids)[0]
-        others = tuple(name for name in ids if name != first)
-        why = (
-            f"the pods of {listed(ids)} all write to claim {'/'.join(claim)} ({', '.join(modes)}), which allows only "
-            "one writer"
-        )
-        yield Sharing(claim, first, others, len(running) > 1, why)
 
 
 def shared_disk_findings(shared: Iterable[Sharing]) -> Iterator[Finding]:

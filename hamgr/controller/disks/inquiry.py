@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from hamgr.api.requests import DiskFindings
 from hamgr.cib.model import Cib
-from hamgr.cluster.claims import Claim
+from hamgr.cluster.claims import Claim, shared_disks
 from hamgr.cluster.pod_specs import Source, claims_used, source_of
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents
@@ -16,12 +16,12 @@ from hamgr.controller.disks.findings import (
     multi_attach_disks,
     reclaim_policies,
     shared_disk_findings,
-    shared_disks,
 )
 from hamgr.controller.disks.workloads import KINDS
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj
+from hamgr.kube.volumes import access_modes
 
 
 def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
@@ -36,8 +36,8 @@ def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
         for claim in claims_used(primitive, workloads, agents):
             if claim not in disks:
                 disks[claim] = _disk(kube, claim, primitive.id, notes)
-    claims = {claim: pvc for claim, (pvc, _) in disks.items() if pvc is not None}
-    problems = shared_disk_findings(shared_disks(cib, workloads, claims, ()))
+    modes = {claim: access_modes(pvc) for claim, (pvc, _) in disks.items()}
+    problems = shared_disk_findings(shared_disks(cib, workloads, modes, ()))
     told = (
         *busy_workloads(lenders, workloads),
         *doomed_disks(disks),

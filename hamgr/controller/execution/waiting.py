@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
-from hamgr.cluster.node_rules import WAITS, NodeRule
 from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
@@ -126,6 +125,6 @@ class Waiting:
             wait.why = result.reason
         return False
 
-    def rules(self) -> tuple[NodeRule, ...]:
-        """That none of them is started on any node."""
-        return tuple(NodeRule(WAITS, name, "", wait.why) for name, wait in self._waits.items() if not wait.lifted)
+    def list_reasons(self) -> dict[str, str]:
+        """Return the instances that still wait, each with what it lacks."""
+        return {name: wait.why for name, wait in self._waits.items() if not wait.lifted}

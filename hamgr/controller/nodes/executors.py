@@ -5,12 +5,6 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 
 from hamgr.api.status import Finding
-from hamgr.cib.local_agents import is_local
-from hamgr.cib.model import Cib, Location, Primitive
-from hamgr.cib.scores import INFINITY
-from hamgr.cluster.node_rules import NO_EXECUTOR, NOT_ALLOWED, NodeRule
-from hamgr.cluster.tree import tree
-from hamgr.clusterfile.agents import name_of
 from hamgr.local.protocol import DECLARED, EMPTIED, PRESENT, Declaration, Presence, parse
 from hamgr.store.values import Change
 
@@ -70,16 +64,5 @@ class Executors:
                     )
                     yield Finding("helper-refused", text, resource=instance, node=node)
 
-    def find_bans(self, cib: Cib) -> Iterator[NodeRule]:
-        """Yield a rule for each live node that cannot start a local resource."""
-        locations = (each for each in cib.constraints if isinstance(each, Location) and not each.role)
-        banned = {(each.rsc, each.node) for each in locations if each.score == -INFINITY}
-        for top in cib.resources:
-            needed = {name_of(part.agent) for part in tree(top) if isinstance(part, Primitive) and is_local(part.agent)}
-            for node in (state.name for state in cib.node_states if needed and state.in_ccm):
-                missing = ", ".join(sorted(needed.difference(self.declared.get(node, _UNREADABLE).agents)))
-                if missing and (top.id, node) not in banned:
-                    why = f"executor.agents of node {node} lacks {missing}, so hamgr cannot see whether it runs there"
-                    yield NodeRule(NOT_ALLOWED, top.id, node, why)
-                elif not missing and (why := self.explain_absence(node)):
-                    yield NodeRule(NO_EXECUTOR, top.id, node, why)
+    def get_agents(self, node: str) -> frozenset[str]:
+        return frozenset(self.declared.get(node, _UNREADABLE).agents)

@@ -315,11 +315,6 @@ class NodeObservations:
             members,
             ready=frozenset(name_of(node) for node in nodes if kube_nodes.ready(node)),
             deleted=members.union(recorded).difference(labels) if labels else frozenset(),
-            restrictions={
-                name: found
-                for name in members.union(labels, recorded)
-                if (found := kube_nodes.get_restrictions(self.node_object(name) or {}))
-            },
         )
 
     def node_object(self, node: str) -> Mapping[str, Any] | None:

@@ -523,7 +523,7 @@ class RequestHandlers:
 
     def _ask_rest(self, order: api.AskRest, by: str) -> api.Rest:
         fenced = [record.target.node for record in self._fences.running]
-        waiting, failed = {rule.resource: rule.why for rule in self._waiting.rules()}, self._waiting.failed.values()
+        waiting, failed = self._waiting.list_reasons(), self._waiting.failed.values()
         seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
         new += self._refusals.news(self._waiting.ordered_at)

@@ -15,8 +15,8 @@ from hamgr.controller.execution.start_checks import StartChecks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
+from hamgr.controller.round.facts import FactGatherer
 from hamgr.controller.round.running import RunningActions
-from hamgr.controller.round.start_rules import StartRules
 from hamgr.controller.standby.preference import StandbyPreference
 from hamgr.controller.state.history_repair import HistoryRepair
 from hamgr.controller.transition.followers import followed
@@ -49,7 +49,7 @@ class Scheduling:
         parts: Parts,
         fences: Fences,
         history_repair: HistoryRepair,
-        start_rules: StartRules,
+        gatherer: FactGatherer,
         refusals: Refusals,
         standby_preference: StandbyPreference,
         waiting: Waiting,
@@ -63,7 +63,7 @@ class Scheduling:
         self._recorder = parts.recorder
         self._planner = parts.planner
         self._history_repair = history_repair
-        self._start_rules = start_rules
+        self._gatherer = gatherer
         self._refusals = refusals
         self._standby_preference = standby_preference
         self._waiting = waiting
@@ -109,20 +109,20 @@ class Scheduling:
     def observe(self) -> Snapshot:
         """Return the planner's input as it is now."""
         fences, nodes = self._fences.running, self._cluster.nodes
+        spare_nodes = self._parts.observations.list_alive().difference(nodes)
         activity = replace(
             self._standby_preference.observe(),
             running=self._running.observe(),
             redefined=self._history_repair.find_redefined(),
-            bans=self._start_rules.list_bans(),
-            tolerations=self._start_rules.tolerations,
+            facts=self._gatherer.gather(spare_nodes),
             recheck_waits=self._waiting.is_in_doubt,
-            spare_nodes=self._parts.observations.list_alive().difference(nodes),
+            spare_nodes=spare_nodes,
             inventory=self._parts.observations.take_inventory(nodes),
             node_fences=frozenset(each.target.node for each in fences if each.target.pods is None),
             pod_fences=frozenset(each.target.node for each in fences if each.target.pods is not None),
             power_fenced=frozenset(node for node in nodes if powers_off(self._fences.config, node)),
             disk_times=self._timing.estimate(),
-            fence_back_off=self._start_rules.backed_off,
+            fence_back_off=self._gatherer.backed_off,
             refused=self._refusals.pending,
             resting=self._refusals.resting,
             kept_role=self._refusals.kept_their_role,

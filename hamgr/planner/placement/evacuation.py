@@ -5,9 +5,8 @@ Clones are not moved: a set's primary switches over (`node_bans`), and its repli
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import Any
 
 from hamgr.cib import history
 from hamgr.cib.booleans import is_true
@@ -16,22 +15,23 @@ from hamgr.cib.rules import Context, values
 from hamgr.cluster.node_rules import CORDONED, EVACUATED, NodeRule
 from hamgr.cluster.tree import tree
 from hamgr.kube.nodes import find_removal_taint
+from hamgr.planner.eligibility.situation import Situation
 from hamgr.planner.placement.node_bans import apply_node_rules, relax_bans, runs_well
 from hamgr.scheduler.engine import assign_nodes
 
 MOVE_ON_CORDON = "move-on-cordon"
 
 
-def find_evacuations(
-    cib: Cib, bans: Sequence[NodeRule], nodes: Mapping[str, Mapping[str, Any]], now: int
-) -> Iterator[NodeRule]:
-    """Yield a rule for each cordon that its resource should leave. `nodes` are the Node objects."""
+def find_evacuations(situation: Situation, bans: Sequence[NodeRule]) -> Iterator[NodeRule]:
+    """Yield a rule for each cordon that its resource should leave."""
+    cib, now = situation.cib, situation.snapshot.now
     singles = {top.id: top for top in cib.resources if not isinstance(top, Clone)}
     for ban in bans:
         if ban.code != CORDONED or (top := singles.get(ban.resource)) is None:
             continue
         runs_there = runs_well(history.node_state(cib, ban.node), {part.id for part in tree(top)})
-        if runs_there and (find_removal_taint(nodes[ban.node]) or _moves_on_cordon(cib, top, now)):
+        removal = find_removal_taint({"spec": situation.nodes[ban.node].restrictions})
+        if runs_there and (removal or _moves_on_cordon(cib, top, now)):
             yield replace(ban, code=EVACUATED)
 
 

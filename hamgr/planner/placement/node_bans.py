@@ -1,9 +1,7 @@
-"""Where resources are not started for the time being: what the leader has seen in Kubernetes, as locations of its own.
+"""Turns node rules into location constraints, and lifts those that would leave a resource without a node.
 
-A resource that waits for an object is started nowhere before that is there; a cordoned node, or one that lacks its
-CSI driver or a kubelet that works, is not started on while another can. They are recorded, so that the next leader and
-`hamgr simulate --live` see the same, and they hold for starts alone: an instance that runs well stays where it is.
-The promoted role leaves a cordoned node, and so does what `evacuation` selects. Pure.
+A rule holds for starts alone: an instance that runs well stays where it is. Only the promoted role, and what
+`evacuation` selects, leaves a cordoned node.
 """
 
 from __future__ import annotations
@@ -20,31 +18,23 @@ from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.node_rules import (
-    ABSENT,
-    BEING_FENCED,
     CLOSED,
     CORDONED,
     EVACUATED,
     INCOMPLETE,
-    NO_DRIVER,
-    NO_EXECUTOR,
     NO_FENCE,
     NO_KUBELET,
-    NOT_ALLOWED,
-    SHARED,
-    TAINTED,
-    WAITS,
     NodeRule,
 )
-from hamgr.cluster.taints import tolerations_of
 from hamgr.cluster.tree import is_unique, primitives, tree
 from hamgr.executor.ocf import RUNS
 from hamgr.executor.sets import is_in_step
+from hamgr.planner.eligibility.filters import Strength, list_codes
 from hamgr.scheduler.engine import assign_nodes
 from hamgr.scheduler.state import entities
 
-_KEPT_OFF = (CORDONED, TAINTED, ABSENT)
-_LAST_RESORT = (NO_DRIVER, NO_KUBELET, NO_EXECUTOR, NOT_ALLOWED, BEING_FENCED)
+_KEPT_OFF = list_codes(Strength.AVOID)
+_LAST_RESORT = list_codes(Strength.LAST_RESORT)
 _SOFT = (*_KEPT_OFF, *_LAST_RESORT)
 _ELSEWHERE = 100_000  # above promotion scores and stickiness, below an operator's order
 _UP = ("start", "monitor", "promote", "demote", "migrate_from", "reload-agent")
@@ -92,29 +82,8 @@ def _promoted_elsewhere(clone: Clone, cordoned: Collection[str], states: Sequenc
 def is_ours(constraint_id: str) -> bool:
     """Whether a constraint is one that `apply_node_rules` has made."""
     return (
-        constraint_id.startswith(tuple(f"{code}-" for code in (WAITS, SHARED, INCOMPLETE, EVACUATED, *_SOFT)))
+        constraint_id.startswith(tuple(f"{code}-" for code in (INCOMPLETE, EVACUATED, *list_codes(*Strength))))
         and "-on-" in constraint_id
-    )
-
-
-def fence_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
-    """A rule for each resource and each of these nodes, which are up and still being fenced. Nothing begins there, so
-    what was stopped elsewhere to go back would be down for as long as that takes."""
-    return tuple(
-        NodeRule(BEING_FENCED, top.id, node, f"node {node} is being fenced")
-        for node in sorted(nodes)
-        for top in cib.resources
-    )
-
-
-def kubelet_rules(cib: Cib, nodes: Collection[str]) -> tuple[NodeRule, ...]:
-    """A rule for each resource that has pods, and each of these nodes, whose kubelets do not work."""
-    with_pods = tolerations_of(cib) if nodes else {}
-    return tuple(
-        NodeRule(NO_KUBELET, top.id, node, f"node {node} has no working kubelet")
-        for node in sorted(nodes)
-        for top in cib.resources
-        if any(leaf.id in with_pods for leaf in _leaves(top))
     )
 
 

@@ -9,15 +9,18 @@ from functools import partial
 from hamgr.cib import history
 from hamgr.cib.directives import ForbidPromotion
 from hamgr.cib.model import Cib, ResourceHistory
-from hamgr.cluster.node_rules import WAITS, NodeRule
+from hamgr.cluster.node_rules import NO_FENCE, WAITS, NodeRule
 from hamgr.executor.sets import promotion_score
 from hamgr.planner.draft import Draft
+from hamgr.planner.eligibility.filters import run_filters
+from hamgr.planner.eligibility.situation import Situation
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.placement.containment import find_unfenceable_failures
-from hamgr.planner.placement.evacuation import settle_bans
+from hamgr.planner.placement.evacuation import find_evacuations, settle_bans
 from hamgr.planner.placement.parked_pods import ParkedPods
 from hamgr.planner.placement.partial_instances import find_partial_instance_bans
 from hamgr.planner.placement.spread import close_unusable_nodes
+from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction
 
 _HIDES_REPAIR = ("start", "promote", "demote")
@@ -52,9 +55,19 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
     plan.cib, plan.transition = draft.try_directives(_forbid_promoting_busy_replicas(draft))
 
 
+def _find_bans(snapshot: Snapshot, assembler: Assembler) -> tuple[NodeRule, ...]:
+    if snapshot.activity.facts is None:
+        return snapshot.activity.bans
+    blocks = [rule for rule in snapshot.records.rules if rule.code == NO_FENCE]  # or healthy nodes would be unclean
+    cib = assembler.assemble(snapshot.configured.cib, snapshot.records, blocks)
+    situation = Situation(snapshot, snapshot.activity.facts, cib)
+    bans = run_filters(situation)
+    return (*bans, *find_evacuations(situation, bans))
+
+
 def _drop_unwanted_waits(draft: Draft, assembler: Assembler) -> tuple[NodeRule, ...]:
-    """Return the observed bans. A resource that would not be started anyway no longer waits for its object."""
-    plan, bans = draft.plan, draft.activity.bans
+    """Return the bans. A resource that would not be started anyway no longer waits for its object."""
+    plan, bans = draft.plan, _find_bans(draft.snapshot, assembler)
     if not draft.activity.recheck_waits:
         return bans
     others = [rule for rule in plan.records.rules if rule.code != WAITS]

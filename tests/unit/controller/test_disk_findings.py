@@ -10,6 +10,7 @@ from fixtures.leader_world import REGISTRY, SPECS
 
 from hamgr.api.status import CRITICAL, WARNING
 from hamgr.cib.model import Cib
+from hamgr.cluster.claims import shared_disks
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.disks.care import finalizer_orders, freed_claims, kept_claims, unmanaged
 from hamgr.controller.disks.findings import (
@@ -24,7 +25,6 @@ from hamgr.controller.disks.findings import (
     multi_attach_disks,
     reclaim_policies,
     shared_disk_findings,
-    shared_disks,
 )
 from hamgr.kube.objects import Obj, lent_template
 
@@ -241,8 +241,8 @@ SET = {("default", "statefulset/db"): {"metadata": {"name": "db"}, "spec": {"vol
 CLAIM = ("default", "data-db-0")
 
 
-def with_modes(*modes: str) -> dict[tuple[str, str], dict[str, Any]]:
-    return {CLAIM: {"metadata": {}, "spec": {"accessModes": list(modes)}}}
+def with_modes(*modes):
+    return {CLAIM: modes}
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from typing import Any
 
@@ -9,12 +10,20 @@ import pytest
 from fixtures.leader_world import NODES, World, cluster_file
 
 from hamgr.cib import history
-from hamgr.cib.model import Location
+from hamgr.cib.model import Location, NodeState
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cluster.node_rules import NodeRule
-from hamgr.cluster.taints import node_rules, tolerations_of
+from hamgr.cluster.records import Records
+from hamgr.cluster.tree import Configured
+from hamgr.kube.nodes import get_restrictions
+from hamgr.planner import codec
+from hamgr.planner.eligibility.filters import run_filters
+from hamgr.planner.eligibility.situation import Situation
+from hamgr.planner.facts import Facts, NodeFacts, trim_workload
 from hamgr.planner.node_loss import find_successors
-from hamgr.planner.placement.node_bans import apply_node_rules, is_ours, kubelet_rules, relax_bans
+from hamgr.planner.placement.node_bans import apply_node_rules, is_ours, relax_bans
+from hamgr.planner.preview import foresee
+from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.planner.stages import plan
 from hamgr.scheduler import schedule
 
@@ -43,14 +52,28 @@ def tainted(key: str, effect: str = "NoSchedule", value: str = "") -> dict[str, 
     return {"spec": {"taints": [{"key": key, "effect": effect, "value": value}]}}
 
 
-def named(**nodes: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    return {name: {**node, "metadata": {"name": name}} for name, node in nodes.items()}
+def make_snapshot(text, facts):
+    file = read_valid(text, "")
+    empty = Snapshot(Configured.of(file.to_live_cib()), file.agents, Records(), Activity(facts=facts), "n1", 1000)
+    return empty.with_states(history.member_up(NodeState(name)) for name in NODES)
 
 
-def rules(**nodes: dict[str, Any]) -> tuple[NodeRule, ...]:
-    cib = cluster_file(FILE).to_live_cib()
-    others = {name: {"spec": {}} for name in NODES}
-    return node_rules(cib, named(**(others | nodes)), tolerations_of(cib))
+def filter_nodes(nodes, text=FILE):
+    snapshot = make_snapshot(text, Facts(nodes))
+    return run_filters(Situation(snapshot, snapshot.activity.facts, snapshot.configured.cib))
+
+
+def rules(text=FILE, **nodes):
+    return filter_nodes({name: NodeFacts(get_restrictions(nodes.get(name, {}))) for name in NODES}, text)
+
+
+def write_file(**params):
+    return json.dumps({"cluster": "a", "nodes": NODES, "resources": [{"id": "db", "agent": "pod", "params": params}]})
+
+
+def make_template(*tolerations):
+    container = {"name": "db", "image": "db:1", "env": [{"name": "PASSWORD", "value": "sesame"}]}
+    return {"spec": {"containers": [container], "tolerations": list(tolerations)}}
 
 
 def test_a_cordoned_node_is_one_rule_for_the_whole_group() -> None:
@@ -60,12 +83,12 @@ def test_a_cordoned_node_is_one_rule_for_the_whole_group() -> None:
 def test_a_node_that_kubernetes_does_not_know_is_not_started_on() -> None:
     """Nothing is ever attached to it, and Kubernetes removes its pods after 40 s."""
     cib = cluster_file(FILE).to_live_cib()
-    found = node_rules(cib, named(n1={"spec": {}}, n3={"spec": {}}), tolerations_of(cib))
+    found = filter_nodes({"n1": NodeFacts({}), "n3": NodeFacts({})})
     assert found == (NodeRule("absent", "database", "n2", "node n2 has no Node object in Kubernetes"),)
     made = [entry for entry in apply_node_rules(cib, found).constraints if isinstance(entry, Location)]
     assert [(entry.rsc, entry.node) for entry in made] == [("database", "n2")]
     assert is_ours(made[0].id)
-    assert node_rules(cib, {}, tolerations_of(cib)) == (), "who sees no node at all knows nothing"
+    assert filter_nodes({}) == (), "who sees no node at all knows nothing"
 
 
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
@@ -95,9 +118,7 @@ def test_other_taints_do_not(node: dict[str, Any]) -> None:
     ],
 )
 def test_tolerations_match_as_in_kubernetes(toleration: dict[str, str], kept: bool) -> None:
-    cib = cluster_file(FILE).to_live_cib()
-    nodes = named(n1=tainted("gpu", value="a100"), n2={"spec": {}}, n3={"spec": {}})
-    found = node_rules(cib, nodes, {"db": (toleration,)})
+    found = rules(write_file(template=json.dumps(make_template(toleration))), n1=tainted("gpu", value="a100"))
     assert bool(found) is kept
 
 
@@ -140,7 +161,7 @@ def test_what_waits_waits_though_it_could_run_nowhere_else() -> None:
 def test_what_runs_well_stays_and_what_has_failed_goes() -> None:
     world = World.at_rest(FILE)
     (node,) = world.where("db")
-    cordons = named(**({name: {"spec": {}} for name in NODES} | {node: CORDONED}))
+    cordons = {name: {"metadata": {"name": name}} | (CORDONED if name == node else {}) for name in NODES}
     world.observations.node_object = cordons.get  # type: ignore[method-assign]
     world.settle()
     assert world.where("db") == [node]
@@ -177,13 +198,33 @@ def test_rules_are_recorded_for_the_next_leader() -> None:
 def test_a_cordoned_node_is_used_before_one_whose_kubelet_does_not_work() -> None:
     cib = World(FILE).cluster.cib(ruled=False)
     cib = replace(cib, node_states=World.at_rest("cluster: test\nnodes: [n1, n2, n3]\n").cluster.cib().node_states)
-    dead = kubelet_rules(cib, ["n2", "n3"])
+    dead = filter_nodes(dict.fromkeys(["n2", "n3"], NodeFacts(kubelet_failed=True)))
     assert relax_bans(cib, (RULE, *dead), 0) == dead
-    assert relax_bans(cib, kubelet_rules(cib, NODES), 0) == ()
+    assert relax_bans(cib, filter_nodes(dict.fromkeys(NODES, NodeFacts(kubelet_failed=True))), 0) == ()
 
 
-def test_the_tolerations_of_a_lent_template_count() -> None:
-    text = "cluster: a\nnodes: [n1]\nresources: [{id: db, agent: pod, params: {template_from: deployment/db}}]\n"
-    cib, nodes = read_valid(text, "").to_cib(), {"n1": {"spec": {"taints": [{"key": "pool", "effect": "NoSchedule"}]}}}
-    lent = {"default/deployment/db": ({"key": "pool", "operator": "Exists"},)}
-    assert [len(node_rules(cib, nodes, tolerations_of(cib, known))) for known in ({}, lent)] == [1, 0]
+@pytest.mark.parametrize(("key", "node"), [("pool", "n2"), ("other", "n3")])
+def test_inline_and_lent_templates_give_equal_plans(key, node):
+    template = make_template({"key": key, "operator": "Exists"})
+    workload = trim_workload({"metadata": {"name": "db"}, "spec": {"template": template}})
+    specs = {"n1": tainted("gpu"), "n2": tainted("pool"), "n3": {}}
+    facts = Facts(
+        {name: NodeFacts(get_restrictions(specs[name])) for name in NODES}, {"default/deployment/db": workload}
+    )
+    assert "sesame" not in json.dumps(codec.encode(facts))
+    assert codec.unpack(codec.pack(facts), Facts) == facts
+    files = (write_file(template=json.dumps(template)), write_file(template_from="deployment/db"))
+    inline, lent = (plan(make_snapshot(text, facts)) for text in files)
+    assert (inline.records.rules, inline.transition.summary) == (lent.records.rules, lent.transition.summary)
+    assert [a.node for a in lent.transition.actions if (a.task, a.resource) == ("start", "db")] == [node]
+
+
+def test_the_preview_of_a_new_resource_uses_every_filter():
+    facts = Facts({"n1": NodeFacts({}, kubelet_failed=True), "n3": NodeFacts({})})
+    empty = make_snapshot(json.dumps({"cluster": "a", "nodes": NODES, "resources": []}), facts)
+    assert list(foresee(empty.with_file(read_valid(write_file(image="db:1"), ""))).places["db"]) == ["n3"]
+
+
+def test_a_snapshot_without_facts_is_planned_by_its_bans():
+    snapshot = replace(make_snapshot(FILE, None), activity=Activity(bans=(RULE,)))
+    assert plan(snapshot).records.rules == (RULE,)

@@ -1,29 +1,23 @@
-"""Observes where resources must not start, and asks for a new plan when that changes."""
+"""Gathers the facts for the planner's filters, and asks for a new plan when they change."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from hamgr.cib.durations import parse_ms
 from hamgr.cluster.membership import UP
-from hamgr.cluster.node_rules import NodeRule
-from hamgr.cluster.taints import node_rules, tolerations_of
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
 from hamgr.kube.nodes import drivers_of, get_restrictions
+from hamgr.planner.facts import Facts, NodeFacts
 from hamgr.planner.placement.containment import find_backed_off
-from hamgr.planner.placement.evacuation import find_evacuations
-from hamgr.planner.placement.node_bans import fence_rules, kubelet_rules
 
 
-class StartRules:
-    """What waits, who would write to another's disk, cordons, taints, dead kubelets and fences that go on.
-
-    Used by the control thread alone.
-    """
+class FactGatherer:
+    """Used by the control thread alone."""
 
     def __init__(self, parts: Parts, disks: Disks, waiting: Waiting, fences: Fences) -> None:
         self._fences = fences
@@ -38,7 +32,7 @@ class StartRules:
         self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
         self._drivers: object = None
         self._no_kubelet: set[str] = set()
-        self.tolerations: Mapping[str, tuple[Any, ...]] = {}
+        self._workloads: object = {}
         self.backed_off: dict[str, str] = {}
 
     def look_at_nodes(self) -> None:
@@ -50,9 +44,9 @@ class StartRules:
             why = "a node was cordoned, uncordoned, tainted or deleted in Kubernetes"
             self._transitions.reschedule(why)
         self._kept_off = kept_off
-        before, self.tolerations = self.tolerations, self._disks.list_tolerations()
-        if before != self.tolerations and any(kept_off.values()):
-            self._transitions.ask_again("the tolerations of a workload have changed")
+        before, self._workloads = self._workloads, self._disks.describe_workloads()
+        if before != self._workloads and any(kept_off.values()):
+            self._transitions.ask_again("the tolerations or claims of a workload have changed")
         drivers = {name: drivers_of(obj) for name, obj in nodes.items()}
         if self._drivers is not None and drivers != self._drivers:
             self._transitions.ask_again("the CSI drivers on the nodes have changed")
@@ -72,17 +66,23 @@ class StartRules:
         for resource in sorted(before.keys() - self.backed_off.keys()):
             self._transitions.ask_again(f"the pause between fences for {resource} is over")
 
-    def list_bans(self) -> tuple[NodeRule, ...]:
-        """Return all bans. The planner lifts those that would leave a resource without a node."""
-        cib = self._cluster.cib(ruled=False)
-        kept_off = node_rules(cib, self._node_objects(), tolerations_of(cib, self.tolerations))
-        kept_off += tuple(find_evacuations(cib, kept_off, self._node_objects(), int(self._now())))
-        kept_off += tuple(self._disks.without_driver(cib, self._node_objects()))
-        kept_off += kubelet_rules(cib, self._without_kubelet())
-        kept_off += tuple(self._executors.find_bans(cib))
-        fenced = {record.target.node for record in self._fences.running if record.target.pods is None}
-        kept_off += fence_rules(cib, set(filter(self._is_up, fenced)))
-        return (*self._waiting.rules(), *self._disks.second_users(cib), *kept_off)
+    def gather(self, others: Iterable[str]) -> Facts:
+        """others: nodes outside the cluster, which the preview of another cluster file may add."""
+        failed = self._without_kubelet()
+        nodes = {name: self._describe_node(name, failed) for name in sorted({*self._cluster.nodes, *others})}
+        return Facts(
+            nodes, self._disks.describe_workloads(), self._disks.describe_claims(), self._waiting.list_reasons()
+        )
+
+    def _describe_node(self, name: str, failed_kubelets: set[str]) -> NodeFacts:
+        node, agents = self._observations.node_object(name), self._executors.get_agents(name)
+        return NodeFacts(
+            restrictions=None if node is None else get_restrictions(node),
+            drivers=frozenset(() if node is None else drivers_of(node)),
+            kubelet_failed=name in failed_kubelets,
+            local_agents=agents,
+            executor_problem=self._executors.explain_absence(name) if agents else "",
+        )
 
     def _without_kubelet(self) -> set[str]:
         return {node for node in self._cluster.nodes if self._is_up(node) and self._observations.host(node).kubelet}

@@ -1,0 +1,1 @@
+"""Decides where a resource must not start. `filters.py` lists the rules."""
