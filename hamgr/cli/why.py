@@ -162,13 +162,16 @@ def _is_banned_itself(candidate: Candidate) -> bool:
 def what_helps(work: WorkingSet, resource: str, node: str = "") -> list[str]:
     """The commands that would change where a resource is; of a member that nothing moves alone, those for its group."""
     found = accounts(work, resource)
-    told = [text for account in found for text in what_would_change(account, base_of(resource), node)]
-    if not told:
-        groups = ((account.within[0], account.within[-1]) for account in found if account.within)
-        beside = ((each, whole) for group, whole in dict.fromkeys(groups) for each in accounts(work, group))
-        told = [text for each, whole in beside for text in what_would_change(each, whole, node)]
-    is_disabled = any(text.startswith("hamgr enable") for text in told)  # to move the disks of a set is no help then
-    return list(dict.fromkeys(text for text in told if not (is_disabled and "hamgr ban" in text)))
+    groups = dict.fromkeys((account.within[0], account.within[-1]) for account in found if account.within)
+    return _list_remedies([(account, base_of(resource)) for account in found], node) or _list_remedies(
+        [(each, whole) for group, whole in groups for each in accounts(work, group)], node
+    )
+
+
+def _list_remedies(named: Sequence[tuple[Account, str]], node: str) -> list[str]:
+    is_disabled = any(reason.code == "target-role" for account, _ in named for reason in account.circumstances)
+    told = (text for account, name in named for text in what_would_change(account, name, node, is_disabled=is_disabled))
+    return list(dict.fromkeys(told))
 
 
 def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Iterator[str]:
@@ -181,7 +184,7 @@ def _told(found: Sequence[Account], remedies: Sequence[str], node: str) -> Itera
         yield "\n".join(["What would change it:", *(f"  * {text}" for text in remedies)])
 
 
-def what_would_change(account: Account, resource: str, node: str = "") -> Iterator[str]:
+def what_would_change(account: Account, resource: str, node: str = "", *, is_disabled: bool = False) -> Iterator[str]:
     """Commands that would take away what keeps it off nodes, or off all of them."""
     for reason in account.circumstances:
         if reason.code == "node-maintenance" and reason.node:
@@ -193,16 +196,17 @@ def what_would_change(account: Account, resource: str, node: str = "") -> Iterat
         yield from _for_order(str(reason.data.get("constraint", "")), reason.node)
     for candidate in account.candidates:
         if not candidate.chosen and node in ("", candidate.node):
-            yield from _for_node(candidate, resource, account)
+            yield from _for_node(candidate, resource, account, is_disabled=is_disabled)
 
 
-def _for_node(candidate: Candidate, resource: str, account: Account) -> Iterator[str]:
+def _for_node(candidate: Candidate, resource: str, account: Account, *, is_disabled: bool) -> Iterator[str]:
     where = candidate.node
     if text := _UNFIT.get(candidate.unfit):
         yield f"{where}: {text.format(node=where)}"
     elif candidate.score >= 0 and account.promotion_score is not None:  # `move` would be of all its instances
         cost = " (after a switchover)" if account.role == PROMOTED else ""
-        yield from (f"{where}: hamgr ban {account.within[-1]} {here}{cost}" for here in account.nodes if here != where)
+        sources = () if is_disabled else account.nodes  # moving the disks of a disabled set does not help
+        yield from (f"{where}: hamgr ban {account.within[-1]} {here}{cost}" for here in sources if here != where)
     elif candidate.score >= 0:
         yield f"{where}: hamgr move {resource} {where}"
     for step in candidate.steps:

@@ -50,6 +50,7 @@ class Plan:
     checks: tuple[GraphAction, ...] = ()  # the actions that their agents must check before a voluntary stop
     cancelled: tuple[GraphAction, ...] = ()  # running starts that a planned stop ends
     violations: tuple[Wait, ...] = ()
+    awaits_probes: bool = False
     replan: str = ""  # why another plan is needed after this one
 
     def list_waits(self) -> list[Wait]:

@@ -26,7 +26,6 @@ from hamgr.controller.transition.refusals import Refusals
 from hamgr.controller.transition.run import TransitionRun
 from hamgr.kube.objects import pod_name
 from hamgr.planner.actions import is_probe
-from hamgr.planner.admission.stage import PROBED
 from hamgr.planner.decisions import describe, facts
 from hamgr.planner.parked_starts import may_stay
 from hamgr.planner.placement.containment import powers_off
@@ -240,7 +239,7 @@ class Scheduling:
         if why == _ONCE_MORE and walked.summary == self._decided:
             self._recorder.hold_back()
         number, self._decided = self._cluster_state.next_transition(), walked.summary
-        self._probing = number if then == PROBED else self._probing
+        self._probing = number if plan.awaits_probes else self._probing
         self._recorder.emit("transition", f"transition {number}: {why}", number=number)
         for line in walked.summary:
             told = facts(line, plan.cib)

@@ -24,7 +24,6 @@ from hamgr.planner.draft import Draft
 from hamgr.planner.result import Plan, Wait
 from hamgr.scheduler.transition import Transition
 
-PROBED = "the probes have finished"
 ACTION_RUNNING = "action-running"
 _PROMOTION_FIRST = "promotion-first"
 
@@ -71,12 +70,12 @@ def wait_for_probes(draft: Draft) -> None:
     reachable = (state for state in plan.records.member_states if plan.records.is_up(state.name))
     runnable = defer_until_probed(plan.runnable, find_tied_to_unprobed(reachable, draft.configured, disks))
     if narrow(plan, runnable, "probe-first", "probes must first show where it runs"):
-        plan.replan = PROBED
+        plan.replan, plan.awaits_probes = "the probes have finished", True
 
 
 def wait_for_promotions(draft: Draft) -> None:
     plan, reason = draft.plan, "the promotion runs before other actions"
-    if plan.replan != PROBED and narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
+    if not plan.awaits_probes and narrow(plan, promote_first(draft, plan.runnable), _PROMOTION_FIRST, reason):
         plan.replan = reason
 
 
