@@ -38,13 +38,16 @@ class Advice:
     foreign: tuple[str, ...] = ()
     staying: tuple[str, ...] = ()
     obstacles: tuple[str, ...] = ()  # why instances could not start on their new nodes
+    protected: tuple[str, ...] = ()  # workloads there, which only Kubernetes moves
 
     def text(self) -> str:
         """For people."""
-        nothing = "nothing" if self.staying else "nothing: the node is empty, or its resources also serve elsewhere"
+        is_used = self.staying or self.protected
+        nothing = "nothing" if is_used else "nothing: the node is empty, or its resources also serve elsewhere"
         lines = [f"Effects of draining {self.node} now:", self.happens or f"  {nothing}"]
         if self.staying:
             lines.append(f"{', '.join(self.staying)} would stay there, unmanaged: `hamgr why {self.staying[0]}`")
+        lines += (f"{name} stays until you run `kubectl drain {self.node}`" for name in self.protected)
         for name, why in self.stranded.items():
             lines.append(
                 f"{name} can run on no other node: " + "; ".join(f"{node}: {text}" for node, text in why.items())
@@ -55,6 +58,7 @@ class Advice:
         """For programs."""
         stranded = {name: dict(why) for name, why in self.stranded.items()}
         found = {"no-other-place": stranded, "foreign-pods": list(self.foreign), "staying": list(self.staying)}
+        found["protected"] = list(self.protected)
         return {"node": self.node, **plain(self.seen), **found, "cannot-start": list(self.obstacles)}
 
 
@@ -72,9 +76,9 @@ def advice(store: Store, node: str) -> Advice:
     stranded = {name: {other: live.obstacle(name, other, emptied) for other in others} for name in nowhere}
     stay = (whole_of(cib, name) for name in here if node in seen.places.get(name, {}))
     staying = tuple(dict.fromkeys(whole.id for whole in stay if whole is not None))
-    return Advice(
-        node, what_happens(seen, live.usual_ms(), live.warm()), seen, stranded, _foreign_pods(store, node), staying
-    )
+    protected = tuple(workload.id for workload in live.status.protected if node in workload.nodes)
+    happens = what_happens(seen, live.usual_ms(), live.warm())
+    return Advice(node, happens, seen, stranded, _foreign_pods(store, node), staying, protected=protected)
 
 
 def _on(node: str, live: Live) -> list[str]:
@@ -172,6 +176,7 @@ def drain(ctx: click.Context, /, node: str, yes: bool, anyway: bool, wait_s: flo
         raise CommandError(f"{', '.join(left)} is still on {node}: `hamgr why {left[0]}`", Exit.ERROR)
     if output != TEXT:
         return Exit.OK
-    click.echo(f"{node} is empty. For Kubernetes' own pods: kubectl drain {node} --ignore-daemonsets")
+    state = f"still runs {', '.join(found.protected)}" if found.protected else "is empty"
+    click.echo(f"{node} {state}. For Kubernetes' own pods: kubectl drain {node} --ignore-daemonsets")
     click.echo(f"Afterwards: kubectl uncordon {node}; hamgr unstandby {node}")
     return Exit.OK

@@ -49,6 +49,7 @@ def test_a_fence_and_a_crash_appear_in_every_report(live, shop):
     assert shop.read_state() == before
     shop.run("protect", shop.name, "--yes")
     assert f"{ID}: 1 of 1 ready on {node_of(pod)}" in shop.run("status")
+    assert f"{ID} stays until you run `kubectl drain" in shop.run("advise", node_of(pod))
     assert f"taint node {node_of(pod)} {FENCED}" in shop.run("fence", name_of(pod), "--dry-run")
     with shop.writing():
         assert "succeeded by level stop" in shop.run("fence", name_of(pod), "--yes")
