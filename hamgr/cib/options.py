@@ -60,7 +60,7 @@ def _table(*options: Option) -> Mapping[str, Option]:
     return {option.name: option for option in options}
 
 
-_NO_CONTROLLER_TIMES = "etcd elects the leader; its timeouts are set under `times` in hamgrd.yaml"
+_NO_CONTROLLER_TIMES = "etcd elects the leader, whose lease is fixed at 5 s"
 _NO_SERIES = "hamgr writes no scheduler input files; use `hamgr simulate --live`"
 _NO_SHUTDOWN = (
     "a node that has shut down holds no resources back, and hamgr-resources.service limits the time of a shutdown"

@@ -1,4 +1,4 @@
-"""The commands of docs/tutorial.md work as written. `make tutorial` also writes their output into that page."""
+"""The commands of docs/tutorial.md work as written. `make tutorial` also writes their output into the docs."""
 
 import os
 import re
@@ -32,3 +32,7 @@ def test_the_tutorial(tmp_path):
     assert "No acknowledged write can have been lost" in output["hamgr incident\n"]
     if os.environ.get("HAMGR_WRITE_DOCS"):
         PAGE.write_text(BLOCK.sub(lambda m: m[1] + (f"```text\n{output[m[2]]}```\n" if m[3] else ""), PAGE.read_text()))
+        summary, readme = output["hamgr incident\n"].partition("\n\n")[0], ROOT / "README.md"
+        readme.write_text(
+            re.sub(r"(?s)```text\n.*?```", lambda _: f"```text\n{summary}\n```", readme.read_text(), count=1)
+        )
