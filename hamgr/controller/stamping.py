@@ -143,7 +143,8 @@ class _Work:
         """
         labelled = self.kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={self.cluster}").items
         pods = [pod for pod in labelled if namespace_of(pod) in self.namespaces]
-        pods += [pod for pod in self.cache.list(POD) if uid_of(pod) in self.fenced]
+        for namespace in {namespace for namespace, _ in self.claims} if self.fenced else ():
+            pods += [pod for pod in self.kube.list(POD.collection(namespace)).items if uid_of(pod) in self.fenced]
         ours = [(POD, pod) for pod in pods]
         ours += [(VOLUME_ATTACHMENT, va) for va in self._attachments(pods)]
         with ThreadPoolExecutor(_WORKERS, thread_name_prefix="stamp") as pool:

@@ -8,7 +8,7 @@ from typing import Any
 
 from hamgr.controller.stamping import Stamped, Stamping
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import PV, VOLUME_ATTACHMENT
+from hamgr.kube.objects import POD, PV, VOLUME_ATTACHMENT
 
 VOLUMES = {"pv-ours": "data", "pv-theirs": "logs"}
 
@@ -20,6 +20,9 @@ class ModelKube:
         self.stamped: list[str] = []
 
     def list(self, path: str, **_selectors: str) -> Any:
+        if path == POD.collection("shop"):
+            pods = ({"name": name, "namespace": "shop", "uid": name} for name in ("fenced", "other"))
+            return SimpleNamespace(items=[{"metadata": each} for each in pods])
         if path != VOLUME_ATTACHMENT.collection():
             return SimpleNamespace(items=[])
         return SimpleNamespace(
@@ -37,7 +40,7 @@ class ModelKube:
 
     def patch_merge(self, path: str, body: Any) -> Any:
         self.stamped.append(path)
-        return body
+        return body | {"spec": {"nodeName": "n1"}}
 
 
 class EmptyCache:
@@ -58,3 +61,10 @@ def test_an_attachment_is_known_for_ours_before_the_watch_has_shown_its_volume()
     assert done.wait(10)
     assert kube.stamped == [VOLUME_ATTACHMENT.path("va-pv-ours")]
     assert told[0].objects == 1
+
+
+def test_a_protected_pod_in_a_pending_fence_is_stamped_before_the_watch_has_shown_it():
+    kube, done = ModelKube(), threading.Event()
+    Stamping(kube, EmptyCache(), "test", lambda _: done.set()).begin([], [("shop", "data")], 7, fenced=["fenced"])
+    assert done.wait(10)
+    assert set(kube.stamped) == {POD.path("fenced", "shop"), VOLUME_ATTACHMENT.path("va-pv-ours")}
