@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import sys
-from contextlib import suppress
 import time
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any, TypeVar
 
 import click
@@ -21,6 +20,7 @@ from hamgr.cli.handover import render_patches
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.name_check import published
+from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.fencer.observe import node_seen
 from hamgr.fencer.unfence import unfence_by_order
 from hamgr.kube.connection import find_namespace
@@ -37,6 +37,7 @@ _NOTICE_S = 30.0
 
 def _label_options(function: F) -> F:
     for option in (
+        output_option(),
         click.option("--dry-run", is_flag=True, help="Print the patch, and change nothing."),
         click.option("-y", "--yes", is_flag=True, help="Do not ask."),
         click.option("-n", "--namespace", default="", help="The workload's namespace.  [default: the kubeconfig's]"),
@@ -60,6 +61,11 @@ def _read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj,
         raise CommandError(text, Exit.NO_OBJECT) from None
 
 
+def _report(output: str, text: str, **document: object) -> int:
+    click.echo(text if output == TEXT else as_document(document, output))
+    return Exit.OK
+
+
 def _await_status(store: Store, name: str, *, listed: bool) -> bool:
     """Wait until the next command would see the change. Return False if the leader has not published it in time."""
     deadline = time.monotonic() + _NOTICE_S
@@ -79,7 +85,7 @@ def _await_status(store: Store, name: str, *, listed: bool) -> bool:
 )
 @click.pass_context
 def protect(
-    ctx: click.Context, /, *, workload: str, namespace: str, yes: bool, dry_run: bool, allow_replicas: bool
+    ctx: click.Context, /, *, workload: str, namespace: str, yes: bool, dry_run: bool, allow_replicas: bool, output: str
 ) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
@@ -98,45 +104,42 @@ def protect(
             )
             patch = Patch(kind, name_of(obj), namespace_of(obj), {"metadata": metadata})
             if dry_run:
-                click.echo(render_patches([patch]))
-                return Exit.OK
+                return _report(output, render_patches([patch]), workload=name, patch=patch.body)
             confirm(f"Set the label {LABEL_PROTECT}=true on {name}? Nothing restarts.", yes)
             patch.apply(kube)
             if not _await_status(store, name, listed=True):
                 text = f"{name} has the label, but hamgr's leader has not confirmed it: see `hamgr status`"
                 raise CommandError(text, Exit.TIMEOUT)
-    click.echo(f"{name} is protected. To undo: hamgr unprotect {name}")
-    return Exit.OK
+    return _report(output, f"{name} is protected. To undo: hamgr unprotect {name}", workload=name, protected=True)
 
 
 @click.command()
 @_label_options
 @click.pass_context
-def unprotect(ctx: click.Context, /, *, workload: str, namespace: str, yes: bool, dry_run: bool) -> int:
+def unprotect(ctx: click.Context, /, *, workload: str, namespace: str, yes: bool, dry_run: bool, output: str) -> int:
     """Remove the label that `protect` has set. Nothing restarts. This also works while hamgr is down."""
     with open_as_user(target(ctx)) as kube:
         kind, obj, name = _read_object(kube, workload, namespace)
         if LABEL_PROTECT not in labels_of(obj):
-            click.echo(f"{name} does not have the label {LABEL_PROTECT}.")
-            return Exit.OK
+            return _report(output, f"{name} does not have the label {LABEL_PROTECT}.", workload=name, protected=False)
         metadata = {"labels": {LABEL_PROTECT: None}, "annotations": {ANNOTATION_REPLICAS: None}}
         patch = Patch(kind, name_of(obj), namespace_of(obj), {"metadata": metadata})
         if dry_run:
-            click.echo(render_patches([patch]))
-            return Exit.OK
+            return _report(output, render_patches([patch]), workload=name, patch=patch.body)
         if sys.stdin.isatty():
             confirm(f"Unprotect {name}? It will stay down if its node dies.", yes)
         patch.apply(kube)
-    click.echo(f"{name} is no longer protected. If Helm or Git sets the label, remove it there too.")
     with suppress(CommandError, StoreError), closing(open_store(target(ctx))) as store:
         if store.get("leader") is not None:
             _await_status(store, name, listed=False)
-    return Exit.OK
+    text = f"{name} is no longer protected. If Helm or Git sets the label, remove it there too."
+    return _report(output, text, workload=name, protected=False)
 
 
 @click.command()
+@output_option()
 @click.pass_context
-def untaint(ctx: click.Context) -> int:
+def untaint(ctx: click.Context, output: str) -> int:
     """Remove hamgr's taints from all nodes after an uninstall. This needs only a kubeconfig.
 
     A running hamgr removes its taints by itself, and `helm uninstall` runs this command.
@@ -146,5 +149,5 @@ def untaint(ctx: click.Context) -> int:
         tainted = [name for name, node in seen.items() if node.ours or node.has_fence_taint]
         for name in tainted:
             unfence_by_order(kube, name)
-    click.echo(f"Removed hamgr's taints from {', '.join(tainted)}." if tainted else "No node has a taint of hamgr's.")
-    return Exit.OK
+    text = f"Removed hamgr's taints from {', '.join(tainted)}." if tainted else "No node has a taint of hamgr's."
+    return _report(output, text, nodes=tainted)

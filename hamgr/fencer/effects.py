@@ -8,12 +8,8 @@ A subject that is gone, or whose name another object has taken, is no error: the
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-from hamgr.kube.errors import KubeError
-from hamgr.kube.fence_taint import set_fence_taint
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from typing import Any, TypeAlias
 
 from hamgr.fencer.machine import Act, Effect
@@ -22,7 +18,8 @@ from hamgr.fencer.records import FenceRecord, PodRef, VolumeRef
 from hamgr.fencer.seen import NodeSeen, Seen
 from hamgr.kube import nodes, parked, pods, services, volumes
 from hamgr.kube.at_once import at_once
-from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
+from hamgr.kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
+from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, POD, name_of
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from hamgr.api.wire import from_value
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from typing import Any, TypeVar
 
+from hamgr.api.wire import from_value
 from hamgr.cib.typed import checked
 from hamgr.clock import is_date
 from hamgr.fencer.level_table import LEVELS

@@ -34,7 +34,7 @@ def why_not_for_volume(pv: Mapping[str, Any], node: Obj) -> str:
 
 
 def repels(pod: Obj, other: Obj) -> bool:
-    """Return whether the pod's required anti-affinity selects the other pod. Any namespaceSelector counts as a match."""
+    """Return whether the pod's required anti-affinity selects the other pod. Any namespaceSelector matches."""
     affinity = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
     for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
         in_scope = "namespaceSelector" in term or namespace_of(other) in (term.get("namespaces") or [namespace_of(pod)])

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from hamgr.fencer.obstacles import is_to_detach
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from hamgr.fencer.obstacles import is_to_detach
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import (
     DEPLOYMENT,

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from hamgr.cib.model import Cib
 from dataclasses import replace
 
+from hamgr.cib.model import Cib
 from hamgr.cluster.fence_levels import fencing_config
 from hamgr.cluster.membership import UP
 from hamgr.cluster.tree import attributes_of

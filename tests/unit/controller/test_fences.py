@@ -205,7 +205,7 @@ def test_a_node_is_fenced_by_its_levels_the_first_of_them_held_back() -> None:
     record = leader.fences.fence_node("n1", WHY, "root", delay_s=15.0)
     assert [level.level for level in record.levels] == ["volume", "manual"]
     assert [level.delay.seconds(0.0) for level in record.levels] == [16.0, 0.0]
-    assert (record.target, record.reason, record.requested_by) == (Target("n1"), WHY, "root")
+    assert (record.target, record.reason, record.requested_by) == (Target("n1", ordered=True), WHY, "root")
     at_once = leader.fences.fence_node("n2", WHY, "root")
     assert at_once.levels[0].delay.seconds(0.0) == 1.0
 

@@ -122,7 +122,7 @@ def test_its_other_signs_of_life_are_its_lease_and_its_port(
         SimpleNamespace(age_s=lambda _node: lease_age_s),
         SimpleNamespace(look=lambda _node: Contact(answers)),
     ]
-    assert _Sight(None, *parts).lacks_kubelet("n1") is is_gone
+    assert _Sight(None, *parts, None).lacks_kubelet("n1") is is_gone
 
 
 def table(*points: str) -> str:
