@@ -15,7 +15,7 @@ for _name in [name for name in os.environ if name.startswith(_OF_A_CLUSTER)]:
 settings.register_profile("hamgr", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("hamgr")
 pytest.register_assert_rewrite("fixtures")  # what an audit has found is to be read in its failure
-pytest_plugins = ["fixtures.etcd"]
+pytest_plugins = ["fixtures.etcd", "fixtures.server_reports"]
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

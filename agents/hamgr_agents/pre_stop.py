@@ -9,4 +9,5 @@ OWN_HOOK = "hamgr-pre-stop"
 
 def has_template_hook(container: Obj) -> bool:
     hook = (container.get("lifecycle") or {}).get("preStop") or {}
-    return bool(hook) and OWN_HOOK not in (hook.get("exec") or {}).get("command", ())
+    command = (hook.get("exec") or {}).get("command") or []
+    return bool(hook) and command[-1:] != [OWN_HOOK]  # the template's follows ours as its arguments

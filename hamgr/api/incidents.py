@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from hamgr.api.events import CONFIGURED, WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step
+from hamgr.api.promotion_verdict import Numbered, judge_promotions
 from hamgr.api.status import CLIENTS, DISK, FenceStatus
 
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
@@ -111,7 +112,10 @@ class _Story:
 
 def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]) -> tuple[Incident, ...]:
     """All disturbances on record, oldest first. events: with their numbers, in order."""
-    return tuple(_told(story, first) for story in _stories(events, fences) if (first := story.first) is not None)
+    events = list(events)
+    readings = [(number, event) for number, event in events if event.code == "old_primary_read"]  # may come days later
+    stories = _stories(events, fences)
+    return tuple(_told(story, first, readings) for story in stories if (first := story.first) is not None)
 
 
 def seconds(at: str) -> float:
@@ -252,7 +256,7 @@ def ends_promoted(decision: Decision) -> bool:
 # --- telling one -------------------------------------------------------------------------------------------------
 
 
-def _told(story: _Story, first: _Noted) -> Incident:
+def _told(story: _Story, first: _Noted, readings: Sequence[Numbered]) -> Incident:
     outages = tuple(_outages(story))
     orders = [] if _is_fault(first.event) else [noted.at for noted in story.of("order") if noted.at <= first.at]
     heard = [noted.event.data.get("heard_at", noted.at) for noted in story.lost.values()]
@@ -260,7 +264,7 @@ def _told(story: _Story, first: _Noted) -> Incident:
     if story.drill:
         began = story.drill.at
     steps = sorted(step for step in _steps(story) if step.at >= began - 0.001)
-    data, certain = _data(story, outages)
+    data, certain = _data(story, outages, readings)
     nodes = (noted.event.node for noted in (*story.ailing, *story.failures))
     pending = any(fence.outcome == "pending" for fence in story.fences)
     return Incident(
@@ -534,7 +538,7 @@ def _fence_steps(fence: FenceStatus) -> Iterator[_Happened]:
 # --- the data ----------------------------------------------------------------------------------------------------
 
 
-def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
+def _data(story: _Story, outages: Sequence[Outage], readings: Sequence[Numbered]) -> tuple[str, bool]:
     """A sentence on acknowledged writes, and whether it says for certain that none was lost."""
     proved = {fence.target: fence for fence in story.fences if fence.outcome == "succeeded"}
     unproved = dict.fromkeys(fence.target for fence in story.fences if fence.target not in proved)
@@ -548,7 +552,7 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
             f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",
             False,
         )
-    of_sets, is_certain = _data_of_sets(story, sets, outages)
+    of_sets, is_certain = _data_of_sets(story, sets, outages, readings)
     for fence in proved.values():
         if fence.level == "manual" and is_certain:
             text = f"If {fence.target} was off, as {fence.requested_by or 'an operator'} has confirmed"
@@ -563,15 +567,26 @@ def _data(story: _Story, outages: Sequence[Outage]) -> tuple[str, bool]:
     return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
 
 
-def _data_of_sets(story: _Story, sets: set[str], outages: Sequence[Outage]) -> tuple[str, bool]:
+def _data_of_sets(
+    story: _Story, sets: set[str], outages: Sequence[Outage], readings: Sequence[Numbered]
+) -> tuple[str, bool]:
     """As `_data`, where promoted instances were interrupted: by what the agents have said of their promotions."""
     if down := [one.resource for one in outages if one.resource in sets and not (one.until or one.meant)]:
         return f"Not known yet: no instance of {' and '.join(down)} is promoted.", False
-    instances = _list_names(decision for decision in story.decisions if decision.get("whole") in sets)
-    done = (noted for noted in story.of("operation") if noted.task == "promote" and noted.event.level == "info")
-    promotions = [noted.event for noted in done if noted.event.resource in instances]
-    if doubts := [event.text for event in promotions if not event.data.get("has_all")]:
-        return f"Acknowledged writes may be missing: {'; '.join(doubts)}.", False
+    promotions = [promotion for whole in sorted(sets) for promotion in _find_promotions(story, whole)]
     if not promotions:
         return f"No acknowledged write can have been lost: no other instance was promoted. {_SYNCED}", True
-    return f"No acknowledged write was lost: {'; '.join(event.text.partition(': ')[2] for event in promotions)}.", True
+    return judge_promotions(promotions, readings)
+
+
+def _find_promotions(story: _Story, whole: str) -> Iterator[Numbered]:
+    """Yield a set's promotions after its primary was interrupted. The story may also hold the set's first start."""
+    decisions = {
+        one.number: _decision(one.event) for one in story.of("decision") if one.event.data.get("whole") == whole
+    }
+    interrupted = min(number for number, decision in decisions.items() if interrupts(decision))
+    instances = _list_names(decisions.values())
+    for noted in story.of("operation"):
+        is_promotion = noted.task == "promote" and noted.event.level == "info"
+        if is_promotion and noted.number > interrupted and noted.event.resource in instances:
+            yield noted.number, noted.event

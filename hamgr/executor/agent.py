@@ -43,6 +43,8 @@ class ActionResult:
     start: the new definition failed and the previous one runs, so `restart --wait` and `apply --wait` fail.
     ``has_all``: of a promotion: the instance is known to have all writes that were acknowledged.
     ``not_its_own``: of a monitor that fails: the disk or the kubelet is at fault, not the application.
+    ``failover``: of a promotion that could not ask the old primary: `old_primary.name_failover`. Then ``has_all`` is
+    confirmed only when an `OldPrimary` of that name reports no transactions.
     """
 
     rc: Ocf
@@ -53,6 +55,7 @@ class ActionResult:
     acted: bool = False
     has_all: bool = False
     not_its_own: bool = False
+    failover: str = ""
 
 
 CHECK_START = "check-start"  # the action that is asked before a voluntary stop

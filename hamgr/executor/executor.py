@@ -691,6 +691,7 @@ class Executor:
                 waiting=result.waiting,
                 acted=result.acted,
                 has_all=result.has_all,
+                failover=result.failover,
                 not_its_own=result.not_its_own,
                 before_at=run.before_at,
             )

@@ -64,3 +64,4 @@ class OpResult:
     acted: bool = False  # as in `ActionResult`
     has_all: bool = False  # the same
     not_its_own: bool = False  # the same
+    failover: str = ""  # the same

@@ -14,6 +14,7 @@ from hamgr.cib.history import set_attributes, was_promoted
 from hamgr.cib.model import NodeState
 from hamgr.cib.roles import PROMOTED, STOPPED, UNPROMOTED
 from hamgr.cib.scores import parse
+from hamgr.executor.old_primary import OLD_PRIMARY
 from hamgr.executor.replicas import REPLICA_STATE, STATE, ReplicaState, ReplicaStatus
 
 __all__ = [
@@ -88,6 +89,7 @@ ISOLATED = "isolated-"
 PREFIXES = (
     ISOLATED,
     REPLICA_STATE,
+    OLD_PRIMARY,
     STATE,
     READS,
     WRITES,

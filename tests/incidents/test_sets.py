@@ -463,7 +463,7 @@ def _roll(stage: SetCluster, *order: str) -> None:
     stage.wait(lambda: stage.quiet() and done(), 200, "each instance to be restarted")
 
 
-_ITS_DISK, _PROMOTED = "it has its disk", "it has every acknowledged write"
+_ITS_DISK, _PROMOTED = "it has its disk", "it has every write that a replica confirmed"
 PAIR = (
     Incident("false alarm about the master's host", _false_alarm(leads=False), "still replicates to", stays=True),
     Incident(

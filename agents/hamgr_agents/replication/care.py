@@ -14,6 +14,7 @@ from hamgr_agents.replication.record import SetRecord
 
 NEAR = 1000
 """The master begins to wait only for a replica that lacks no more transactions than this: clients wait as well."""
+CANCELLED = "a commit was cancelled while it waited for a replica"
 FOREIGN = "a replica outside the set may have acknowledged commits"
 
 
@@ -52,6 +53,7 @@ class Master:
     copied: bool = False
     foreign: bool = False
     dead: frozenset[int] = frozenset()
+    unconfirmed: int = 0  # see `view.count_unconfirmed`
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +92,8 @@ def next_step(
         return Step(Do.DEGRADE, reason="commits unexpectedly did not wait for a replica")
     if master.foreign and not record.alone:
         return Step(Do.DOUBT, reason=FOREIGN)
+    if master.unconfirmed not in (0, record.unconfirmed) and not record.alone:
+        return Step(Do.DOUBT, reason=CANCELLED)
     acknowledging = [n for n, r in replicas.items() if n in record.armed and r.armed and r.receives()]
     if master.semi_sync and degrade:
         away = [replicas[n] for n in sorted(record.armed) if n in replicas]

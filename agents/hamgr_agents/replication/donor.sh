@@ -3,10 +3,12 @@
 # Variables: HAMGR_DATA (the data directory), HAMGR_PASSWORDS (files with the password, `replica`, and with that of
 # HAMGR_USER, `admin`: they change with their Secrets), HAMGR_LISTEN (port), HAMGR_HOST, HAMGR_PORT and HAMGR_USER (how the
 # server is asked), HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS).
+# HAMGR_GUARD: the text of commit_guard.sh, which runs until the server has ended; empty: no guard.
 set -u
 child=
-trap '[ -z "$child" ] || kill "$child" 2>/dev/null; exit 0' TERM INT
+guard=
 run=$(mktemp -d)
+trap '[ -z "$child" ] || kill "$child" 2>/dev/null; : >"$run/ending"; [ -z "$guard" ] || wait "$guard"; exit 0' TERM INT
 cat >"$run/give" <<'END'
 set -eu
 password() { # with the line's end that it may have; and a mark behind that, or the shell would drop it
@@ -22,11 +24,14 @@ if [ "$answer" != "$(printf %s "$nonce${key%.}$nonce" | sha256sum | cut -d' ' -f
     exit 1
 fi
 beyond() { # the transactions of the binary log that a server with this gtid_binlog_state has never had
-    { mariadb-binlog --verbose "$HAMGR_DATA/$HAMGR_LOG".[0-9]* || : >"$failed"; } | awk -v state="$1" '
+    { mariadb-binlog --verbose --skip-annotate-row-events "$HAMGR_DATA/$HAMGR_LOG".[0-9]* || : >"$failed"; } | awk -v state="$1" '
         BEGIN { keep = 1; for (n = split(state, all, ","); n; n--) { split(all[n], g, "-"); had[g[1], g[2]] = g[3] } }
         /^#[0-9].*\tGTID [0-9]/ { split(substr($0, index($0, "\tGTID ") + 6), g, "[- ]"); keep = g[3] + 0 > had[g[1], g[2]] + 0 }
         /^DELIMITER ;$/ { keep = 1 }
-        keep'
+        /^\/\*M?!100001 SET @@session[.](gtid_|server_id)/ { next }
+        /^use `/ { use = $0; next }
+        keep && use && /^SET TIMESTAMP=/ { print use; use = "" }
+        keep || /^(SET @@session[.]|\/\*!\\C )/' # as in export.sh
 }
 if [ -n "$asked" ]; then
     case $name in '' | *[!a-z0-9-]*) exit 1 ;; esac
@@ -47,14 +52,14 @@ if [ -n "$asked" ]; then
         ) </dev/null >/dev/null &
         echo saving
     else
-        echo 0
+        printf '0\nabsent\n'
     fi
     exit 0
 fi
 MYSQL_PWD=$(password admin)
 export MYSQL_PWD="${HAMGR_ADMIN_PASSWORD:-${MYSQL_PWD%.}}" # the former where the template has a literal
 [ -z "${HAMGR_TRIM:-}" ] || MYSQL_PWD=$(printf %s "$MYSQL_PWD") # as the image reads a *_PASSWORD_FILE
-set -- --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER"
+set -- --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER" --loose-skip-ssl-verify-server-cert # its own pod
 writers() { mariadb "$@" --batch --skip-column-names --execute='SELECT @@gtid_binlog_state'; }
 writers "$@"
 # The official image's healthcheck.sh logs in by this file, which belongs to the accounts and is in no backup.
@@ -67,6 +72,10 @@ writers "$@" >hamgr-state-after
 mbstream -c hamgr-state-after
 END
 export HAMGR_RUN="$run"
+if [ -n "${HAMGR_GUARD:-}" ]; then
+    sh -c "$HAMGR_GUARD" hamgr-guard &
+    guard=$!
+fi
 case $HAMGR_HOST in *:*) family=-6 ;; *) family=-4 ;; esac # by itself socat listens for IPv4 alone
 to="TCP-LISTEN:$HAMGR_LISTEN,reuseaddr,fork,max-children=2"
 if [ -n "${HAMGR_TLS:-}" ]; then # more at a time: -T does not count while somebody is still to begin with TLS

@@ -49,6 +49,7 @@ class Terms:
     lag_s: float = 10.0
     events: bool = True
     ca: str = ""
+    disk_only: bool = False  # a lost primary is replaced only by its own disk
 
     @property
     def password_problem(self) -> str:

@@ -18,13 +18,15 @@ from typing import Any
 from hamgr.kube.objects import Obj
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
-from hamgr_agents.pre_stop import OWN_HOOK
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
+from hamgr_agents.replication.stop_hook import add_stop_hook
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
 """Tells the former by which failover its instance ceased to be the master."""
 SEEDED = "HAMGR_SEED"
+EXPORT = "HAMGR_EXPORT"
+_GUARD = "HAMGR_GUARD"
 NOBODY = "none"
 """Stands among the donors where an instance needs a copy and nobody can give one."""
 EMPTY = 69
@@ -81,6 +83,7 @@ class Server:
     threads: int = 4
     container: str = ""  # name of the server's; empty: the first
     tls: str = ""
+    commit_guard: bool = True
 
 
 def with_instance(template: Mapping[str, Any], instance: Instance, server: Server) -> Obj:
@@ -117,6 +120,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             *variables,
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
             {"name": "HAMGR_AT_START", "value": at_start(server.replica.user)},
+            {"name": EXPORT, "value": _script("export.sh").rstrip()},
             {"name": REPLACED, "value": instance.replaced},
             {"name": SEEDED, "value": instance.seed},
             {
@@ -143,7 +147,9 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     if server.admin.from_file:
         donor["env"].append({"name": "HAMGR_TRIM", "value": "1"})
     _mount_passwords(spec, donor, server)
-    _add_pre_stop(main, donor)
+    add_stop_hook(main, donor, _script("pre_stop.sh"))
+    if server.commit_guard:
+        donor["env"].append({"name": _GUARD, "value": _script("commit_guard.sh")})
     metadata = made.setdefault("metadata", {})
     metadata["annotations"] = {**(metadata.get("annotations") or {}), ANNOTATION_DONORS: " ".join(instance.donors)}
     spec["initContainers"] = [*(spec.get("initContainers") or []), prepare]
@@ -163,6 +169,11 @@ def certificates_of(pod: Mapping[str, Any]) -> str:
     """The Secret with the certificates of an instance's pod; empty: it has none."""
     volumes = pod["spec"].get("volumes") or []
     return next((str(volume["secret"]["secretName"]) for volume in volumes if volume["name"] == _TLS_VOLUME), "")
+
+
+def has_commit_guard(pod: Mapping[str, Any]) -> bool:
+    """Return whether the pod's sidecar was told to run the commit guard."""
+    return any(each["name"] == _GUARD for container in pod["spec"]["containers"] for each in container.get("env") or [])
 
 
 def reports_as(pod: Mapping[str, Any]) -> tuple[str, str] | None:
@@ -238,16 +249,6 @@ def _mount_passwords(spec: Obj, donor: Obj, server: Server) -> None:
     spec["volumes"] = [*(spec.get("volumes") or []), volume]
     mount = {"name": _PASSWORDS_VOLUME, "mountPath": _PASSWORDS, "readOnly": True}
     donor["volumeMounts"] = [*(donor.get("volumeMounts") or []), mount]
-
-
-def _add_pre_stop(main: Obj, donor: Obj) -> None:
-    """Add the hook, which logs in as the sidecar does. A container has only one, so the template's own is kept."""
-    lifecycle = main.get("lifecycle") or {}
-    if not lifecycle.get("preStop"):
-        command = ["sh", "-c", _script("pre_stop.sh"), OWN_HOOK]
-        main["lifecycle"] = {**lifecycle, "preStop": {"exec": {"command": command}}}
-        main["env"] = [*(main.get("env") or []), *donor["env"]]
-        main["volumeMounts"] = list(donor["volumeMounts"])
 
 
 def _script(name: str) -> str:

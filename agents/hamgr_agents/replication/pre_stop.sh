@@ -1,28 +1,43 @@
-# The server's preStop hook: disconnects a master's clients before it gets SIGTERM. The variables are those of donor.sh.
+# The server's preStop hook. Its arguments are the template's own hook, which runs first. The variables are donor.sh's.
 #
-# One thread waits for the replica on behalf of a group of commits. A shutdown may end that wait before it has closed the
-# other connections of the group, whose clients then get OK for rows that no replica has.
+# A primary disconnects its clients before it gets SIGTERM. Otherwise the shutdown could end a wait for the replica
+# while other sessions of that commit group are still connected, and they would get OK for rows that no replica has.
+# KILL SOFT keeps the wait, which would block the shutdown, so waits are released once no client is left to answer.
 #
-# KILL SOFT closes a connection and keeps the wait, so the server cannot shut down while no replica answers. If commits
-# are stuck, all others are behind the one that waits: then KILL HARD is safe, with that one last.
+# A replica keeps acknowledging for up to 1.5 s, while hamgr notices the pod's deletion and lets the primary go on alone.
+"$@"
+template_status=$?
 MYSQL_PWD=$(cat "$HAMGR_PASSWORDS/admin" 2>/dev/null; printf .)
 export MYSQL_PWD="${HAMGR_ADMIN_PASSWORD:-${MYSQL_PWD%.}}"
 [ -z "${HAMGR_TRIM:-}" ] || MYSQL_PWD=$(printf %s "$MYSQL_PWD")
-exec timeout 2 mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER" --delimiter=// --execute="
-SET SESSION sql_mode = ''//
+timeout 2 mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER" \
+    --skip-ssl-verify-server-cert --delimiter=// --execute="
+SET SESSION sql_mode = '', SESSION max_statement_time = 0//
 BEGIN NOT ATOMIC
-    DECLARE how CHAR(4);
+    DECLARE round INT DEFAULT 0;
     DECLARE CONTINUE HANDLER FOR 1094 BEGIN END;
-    IF @@rpl_semi_sync_master_enabled AND NOT @@read_only THEN
+    IF @@rpl_semi_sync_master_enabled AND CAST(@@read_only AS CHAR) IN ('0', 'OFF') THEN
         SET GLOBAL init_connect = 'SIGNAL SQLSTATE ''45000''';
-        SELECT IF(COUNT(*), 'HARD', 'SOFT') INTO how FROM information_schema.processlist
-            WHERE state LIKE 'Waiting for semi-sync ACK%' AND time_ms > 500;
-        FOR client IN (
-            SELECT id FROM information_schema.processlist
-            WHERE id <> CONNECTION_ID() AND command NOT IN ('Binlog Dump', 'Daemon') AND user <> 'system user'
-            ORDER BY state LIKE 'Waiting for semi-sync ACK%'
+        REPEAT
+            FOR client IN (
+                SELECT id FROM information_schema.processlist
+                WHERE id <> CONNECTION_ID() AND command NOT IN ('Binlog Dump', 'Daemon') AND user <> 'system user'
+            ) DO
+                EXECUTE IMMEDIATE CONCAT('KILL SOFT CONNECTION ', client.id);
+            END FOR;
+            IF round >= 10 THEN
+                SET GLOBAL rpl_semi_sync_master_enabled = 0, GLOBAL rpl_semi_sync_master_enabled = 1;
+            END IF;
+            SET round = round + 1 + SLEEP(0.03);
+        UNTIL round > 30 OR NOT EXISTS (
+            SELECT 1 FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' OR state = 'Commit'
+        ) END REPEAT;
+    ELSE
+        WHILE round < 15 AND EXISTS (
+            SELECT 1 FROM information_schema.processlist
+            WHERE command = 'Slave_IO' AND state REGEXP 'to send event|Queueing'
         ) DO
-            EXECUTE IMMEDIATE CONCAT('KILL ', how, ' CONNECTION ', client.id);
-        END FOR;
+            SET round = round + 1 + SLEEP(0.1);
+        END WHILE;
     END IF;
-END//"
+END//" && exit "$template_status"

@@ -5,7 +5,7 @@
 # HOST:PORT ...), HAMGR_SET and HAMGR_KEY (their set's name and password),
 # HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
 # HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
-# server's init file, and its text).
+# server's init file, and its text), HAMGR_EXPORT (the text of export.sh).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
@@ -70,13 +70,14 @@ save() { # what the binary log has after a position, as statements: save NAME PO
         files=$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.[0-9]*" | sort | tail -n "$count")
         [ -n "$files" ] || return 0
         # shellcheck disable=SC2086
-        if mariadb-binlog ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log"; then
+        if mariadb-binlog --verbose --skip-annotate-row-events ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log"; then
+            sed -Ei '/^\/\*M?!100001 SET @@session[.](gtid_|server_id)/d' "$saved/$1.sql" # the primary would refuse old GTIDs
             say "what this server had beyond ${2:-an empty server} is kept in $saved/$1.sql"
             return 0
         fi
         # shellcheck disable=SC2086
         if [ -n "$2" ] && ends_at "$2" $files; then # for mariadb-binlog that is an error
-            rm "$saved/$1.sql"
+            : >"$saved/$1.sql" # the evidence that nothing was lost
             say "this server has nothing beyond $2"
             return 0
         fi
@@ -256,6 +257,7 @@ seed() {
 
 mkdir -p "$data"
 noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
+noted hamgr-export.sh "${HAMGR_EXPORT:-}" || note hamgr-export.sh "${HAMGR_EXPORT:-}" || : # the disk may be full
 have_it_recover
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||

@@ -8,13 +8,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from hamgr.executor.old_primary import name_failover
 from hamgr.executor.sets import ENDED_SESSIONS
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
 from hamgr_agents.replication.isolation import find_proof, require_unchanged
-from hamgr_agents.replication.record import LOST, Cause, Handover, Isolation, SetRecord
+from hamgr_agents.replication.record import DISK_ONLY, LOST, Cause, Handover, Isolation, SetRecord
 from hamgr_agents.replication.recovery import (
     IF_LOST,
     SET_BACK,
@@ -81,11 +82,12 @@ class StillApplying(Refused):
 @dataclass(frozen=True, slots=True)
 class Promoted:
     """What came of it. lost: what an operator had accepted to lose; empty: nothing. has_all: the record proves that
-    it has all that was acknowledged."""
+    it has all that a replica acknowledged. failover: as `ActionResult.failover`."""
 
     reason: str
     lost: str = ""
     has_all: bool = False
+    failover: str = ""
 
 
 def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool = True) -> Promoted:
@@ -450,6 +452,9 @@ def _succeed(
     group: Group, session: Session, record: SetRecord, until: float, accepted_by: str, *, patient: bool
 ) -> Promoted:
     """Of a master that runs nowhere, or is isolated. Raises Refused."""
+    is_failover = record.master is not None and not record.is_handed_over
+    if is_failover and group.terms.disk_only:
+        record = replace(record, alone=record.alone or DISK_ONLY)
     others = [number for number in group.others() if number != record.master]
     found = each_at_once(lambda number: _heard(group, record, number), others)
     if writes := next((each for each in found.values() if isinstance(each, Refused)), None):
@@ -483,7 +488,8 @@ def _succeed(
             raise Refused(judged.reason, judged.better, has_more=judged.has_more)
     behind = {*missing, *(n for n, each in heard.items() if not own.kept().covers(each.has))}
     _become_master(group, session, own, behind, by_order=bool(accepted_by), proof=find_proof(group, record))
-    return Promoted(judged.reason, judged.lost)
+    old = group.names.get(record.master or 0, "the old primary")
+    return Promoted(judged.reason, judged.lost, failover=name_failover(old, record.term + 1) if is_failover else "")
 
 
 def _former_master(record: SetRecord) -> str:
@@ -633,6 +639,8 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
             if handover_s is None:  # else writes wait, and the promotion puts it on record
                 state = look(session).state.at_most(last)
                 group.update(lambda now: now.having_reached(group.me, state) if is_handed_on or now.alone else now)
+            elif is_handed_on:
+                group.update(lambda now: replace(now, handover=now.handover and replace(now.handover, complete=True)))
     return _describe_ended(ended)
 
 

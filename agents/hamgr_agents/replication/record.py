@@ -22,6 +22,8 @@ from hamgr_agents.replication.settings import server_id
 LOST = "what was on record of the set was lost"
 """Why a master that was guessed counts as alone."""
 
+DISK_ONLY = "the set has `failover: disk`"
+
 Copies = Mapping[int, tuple[str, str]]
 """For each instance, which copy of the data is meant: its disk, and by which order it was made."""
 
@@ -55,6 +57,7 @@ class Handover:
     source: int
     position: str
     until: float  # wall clock, seconds: past it the old master goes on
+    complete: bool = False  # it is closed, and a replica has received its whole binary log
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +94,7 @@ class SetRecord:
     ceilings: Mapping[int, str] = field(default_factory=dict)  # replicas that were down when the master restarted, and
     # the master's position then: one that comes back with more has numbers that the master has used again
     isolation: Isolation | None = None  # erased before a replica follows, or the master resumes or continues alone
+    unconfirmed: int = 0  # `view.count_unconfirmed` of the primary when a replica last had all of those commits
 
     def has_its_disk(self, number: int, disk: str) -> bool:
         """Whether an instance still has the disk of its part on record. One with another disk, made of a snapshot say,
@@ -105,6 +109,11 @@ class SetRecord:
     def is_guess(self) -> bool:
         """Whether the master was guessed, and has not been promoted since."""
         return self.alone == LOST and self.master not in self.disks
+
+    @property
+    def is_handed_over(self) -> bool:
+        """Whether the primary closed for a switchover and left nothing that only its disk has."""
+        return self.handover is not None and self.handover.complete
 
     def is_outdated(self, *, master_follows: bool) -> bool:
         """Whether this is older than the servers, as after etcd was restored from a backup. master_follows: whether the
@@ -276,12 +285,18 @@ class SetRecord:
             "replaced": {str(n): t for n, t in sorted(self.replaced.items())},
             "unheard": {str(n): t for n, t in sorted(self.unheard.items())},
             "mark": self.mark,
+            "unconfirmed": self.unconfirmed,
             "reached": str(self.reached),
             "anew": self.anew,
             "handover": (
                 None
                 if self.handover is None
-                else [self.handover.source, self.handover.position, round(self.handover.until, 3)]
+                else [
+                    self.handover.source,
+                    self.handover.position,
+                    round(self.handover.until, 3),
+                    self.handover.complete,
+                ]
             ),
             "disks": {str(n): uid for n, uid in sorted(self.disks.items())},
             "told": {str(n): master for n, master in sorted(self.told.items())},
@@ -328,8 +343,11 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             unheard={int(n): str(t) for n, t in (value.get("unheard") or {}).items()},
             mark=int(value.get("mark") or 0),
             reached=writers(value.get("reached") or ""),
+            unconfirmed=int(value.get("unconfirmed") or 0),
             anew=bool(value.get("anew")),
-            handover=Handover(int(handover[0]), str(handover[1]), float(handover[2])) if handover else None,
+            handover=Handover(int(handover[0]), str(handover[1]), float(handover[2]), handover[3:] == [True])
+            if handover
+            else None,
             disks={int(n): str(uid) for n, uid in (value.get("disks") or {}).items()},
             told={int(n): int(master) for n, master in (value.get("told") or {}).items()},
             disabled_events=frozenset(str(event) for event in value.get("disabled_events") or []),

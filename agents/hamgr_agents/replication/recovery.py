@@ -11,7 +11,7 @@ from collections.abc import Mapping, Set
 from dataclasses import dataclass, field, replace
 
 from hamgr_agents.replication.gtid import Position, Writers, highest
-from hamgr_agents.replication.record import LOST, SetRecord
+from hamgr_agents.replication.record import DISK_ONLY, LOST, SetRecord
 from hamgr_agents.replication.view import Seen
 
 IF_LOST = "Only if that is lost permanently"
@@ -111,7 +111,7 @@ def judge(
     if not lacking and not awaited and not own.trouble:
         if record.master is None:
             return Promote(f"promoted {own.name}: the set is new, and is initialized with its data")
-        return Promote(f"promoted {own.name}: it has every acknowledged write")
+        return Promote(f"promoted {own.name}: it has every write that a replica confirmed")
     if not accepted_by:
         return Refuse(f"{own.name} lacks {_transactions(lacking)}, and no instance that has them can be promoted")
     if own.given_up:
@@ -186,8 +186,8 @@ def _awaited(record: SetRecord, heard: Mapping[int, Heard], missing: Mapping[int
     if record.master is None or record.master in heard:
         return ""
     master = missing.get(record.master, f"instance {record.master}")
-    if record.alone == LOST:
-        return f"waiting for the disk of {master}, since {LOST}"
+    if record.alone in (LOST, DISK_ONLY):
+        return f"waiting for the disk of {master}, since {record.alone}"
     if record.alone:
         told = f"waiting for the disk of {master}, which may hold the only copy of acknowledged rows"
         return f"{told} (at that time: {record.alone})"

@@ -33,6 +33,14 @@ class Sidecar:
     identity: str = field(repr=False, default="")
 
 
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """One file of the ledger. count: its transactions, or None if there is no such file. text: empty without any."""
+
+    count: int | None = None
+    text: str = ""
+
+
 def copy_progress(host: str, port: int) -> str:
     """How far the copy is that the pod at this address gets; empty: it does not say. Raises nothing."""
     try:
@@ -43,8 +51,8 @@ def copy_progress(host: str, port: int) -> str:
     return "" if found is None else _PHASES[found[1].decode()].format(int(found[2]))
 
 
-def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> str | None:
-    """What `hamgr-saved/NAME.sql` has, for people: GTIDs and tables, no data. Empty: nothing; None: not yet known.
+def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> Summary | None:
+    """What `hamgr-saved/NAME.sql` has, for people: GTIDs and tables, no data. None: it is being written.
 
     beyond: the master's state; if there is no such file, it is made of what the binary log has beyond that.
     Raises OSError, ValueError.
@@ -63,10 +71,11 @@ def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> 
     if count == "failed":
         raise OSError(f"hamgr-saved/{name}.sql could not be made: the log of container hamgr-donor says why")
     if not int(count):
-        return ""
+        return Summary(None if gtids == "absent" else 0)
     listed = ", ".join([*gtids.split(), *(["..."] if int(count) > _LISTED else [])])
     where = f" on {', '.join(tables.split())}" if tables else ""
-    return f"{count} transaction{'' if count == '1' else 's'} ({listed}){where}, kept in hamgr-saved/{name}.sql"
+    text = f"{count} transaction{'' if count == '1' else 's'} ({listed}){where}, kept in hamgr-saved/{name}.sql"
+    return Summary(int(count), text)
 
 
 def _tls(sidecar: Sidecar) -> ssl.SSLContext:

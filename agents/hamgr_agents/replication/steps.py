@@ -15,7 +15,15 @@ from pathlib import PurePosixPath
 
 from hamgr_agents.audit import why_binlog_is_incomplete
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
-from hamgr_agents.replication.view import HEARTBEAT_S, RESCUE_RETRY_S, Replication, look, replica_hosts, replication
+from hamgr_agents.replication.view import (
+    GUARD_SESSION,
+    HEARTBEAT_S,
+    RESCUE_RETRY_S,
+    Replication,
+    look,
+    replica_hosts,
+    replication,
+)
 from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, UNACKNOWLEDGED, Session, is_silence, unlogged
 
 _NO_SUCH_THREAD = 1094
@@ -30,7 +38,7 @@ _SLOW = "it needs more time"
 _SLICE_S = 0.5
 _SILENT_MASTER_S = 5.0  # a replica tells its master when it leaves, and waits for the answer
 _CLIENTS = (
-    "id <> CONNECTION_ID() AND command NOT IN "
+    f"id <> CONNECTION_ID() AND NOT id <=> {GUARD_SESSION} AND command NOT IN "
     "('Binlog Dump', 'Binlog Dump GTID', 'Daemon', 'Slave_IO', 'Slave_SQL', 'Slave_worker') "
     "AND user NOT IN ('system user', 'event_scheduler')"
 )
@@ -392,7 +400,20 @@ def end_commits(session: Session) -> None:
     """
     waiting = {int(number) for (number,) in session.rows(f"SELECT id FROM {UNACKNOWLEDGED}")}
     busy = _threads(session, f"{_CLIENTS} AND command <> 'Sleep' AND NOT {_AT_BACKUP_LOCK}")
+    was_pinned = has_pinned_wait(session)
     _kill(session, sorted(busy, key=waiting.__contains__), "HARD")
+    if was_pinned:
+        release_waits(session)
+
+
+def has_pinned_wait(session: Session) -> bool:
+    """Return whether a wait for a replica was pinned by commit_guard.sh, so that no KILL ends it."""
+    return bool(session.rows(f"SELECT id FROM {UNACKNOWLEDGED} AND command = 'Killed'"))
+
+
+def release_waits(session: Session) -> None:
+    """End the current waits, pinned ones too. Another commit can slip through, so `alone` must be on record."""
+    session.run("SET GLOBAL rpl_semi_sync_master_enabled = 0, GLOBAL rpl_semi_sync_master_enabled = 1")
 
 
 def _threads(session: Session, condition: str) -> set[int]:

@@ -31,6 +31,8 @@ from hamgr_agents.replication.steps import (
     end_commits,
     end_lost_connection,
     follow,
+    has_pinned_wait,
+    release_waits,
     set_history,
     stop_receiving,
     unacknowledged,
@@ -40,6 +42,7 @@ from hamgr_agents.replication.view import (
     HEARTBEAT_S,
     Replication,
     Seen,
+    count_unconfirmed,
     has_foreign_replica,
     look,
     replica_hosts,
@@ -121,14 +124,16 @@ def tend_master(group: Group, since: Since, *, may_not_wait: bool = False) -> St
             _note_master(group, record)
             continue
         with group.session(group.me) as session:
-            seen, hosts = look(session), replica_hosts(session)
+            seen, hosts, unconfirmed = look(session), replica_hosts(session), count_unconfirmed(session)
             foreign = _foreign(group, record, session, hosts, since)
+        if record.unconfirmed and not unconfirmed:  # or the count could reach the recorded one again unnoticed
+            record = group.update(lambda now: replace(now, unconfirmed=0))
         if note_reset(group, record, seen):
             continue
         replicas, copied = _replicas(group, record, since), _holds_up_a_copy(group, seen)
         silent = {number: _silent_at(group, number, each, seen.written, since) for number, each in replicas.items()}
         dead = frozenset(number for number, at in silent.items() if at and _as_replica(number) in hosts)
-        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), dead)
+        master = Master(seen.waits, seen.written, seen.waits_s, copied, bool(foreign), dead, unconfirmed)
         step = next_step(record, master, replicas, patience_s=group.terms.patience_s, degrade=group.terms.degrade)
         alone = is_alone(record, replicas, group.terms.lag_s)
         if step is None or (may_not_wait and step.do is Do.COVER):
@@ -301,13 +306,17 @@ def _take(group: Group, session: Session, step: Step, replicas: dict[int, Replic
         waiting = unacknowledged(session)
         _have_everything(group, session, number)  # asked in this order: what waits was written before
         _require_master(group, group.record())  # a successor reaches the same numbers with other transactions
+        if has_pinned_wait(session):
+            _record_alone(group, "a replica's acknowledgement was lost")
+            release_waits(session)
         for each in waiting:
             acknowledge(session, each)
     elif step.do is Do.COVER and number is not None:
         _have_everything(group, session, number)  # or clients would wait for one that only seems to be there
         session.run("SET GLOBAL rpl_semi_sync_master_enabled = 1")
+        unconfirmed = count_unconfirmed(session)  # first: the replica then has all commits that this counts
         _have_everything(group, session, number)
-        group.update(lambda now: _covered(now, group.me, number))
+        group.update(lambda now: _covered(now, group.me, number, unconfirmed))
     elif step.do is Do.DISARM and number is not None:
         if _answers(group, number):
             raise NotYet("it was started again meanwhile")
@@ -346,9 +355,11 @@ def _answers(group: Group, number: int) -> bool:
     return True
 
 
-def _covered(record: SetRecord, master: int, number: int) -> SetRecord:
+def _covered(record: SetRecord, master: int, number: int, unconfirmed: int) -> SetRecord:
     """A replica has everything, and whatever comes is waited for."""
-    return replace(record, alone="", isolation=None) if number in record.armed and record.master == master else record
+    if number not in record.armed or record.master != master:
+        return record
+    return replace(record, alone="", isolation=None, unconfirmed=unconfirmed)
 
 
 def _have_everything(group: Group, session: Session, number: int) -> None:

@@ -17,6 +17,8 @@ HEARTBEAT_S = 0.25
 RESCUE_RETRY_S = 86399
 """The MASTER_CONNECT_RETRY that tells hamgr's own replay of a relay log from a DBA's CHANGE MASTER."""
 _REFUSED = "it would skip or repeat transactions, because gtid_slave_pos or sql_slave_skip_counter was changed"
+GUARD_SESSION = "IS_USED_LOCK('hamgr-guard')"
+"""The session id of commit_guard.sh, or NULL."""
 _GLANCE_S = 0.1
 _READERS = "SELECT COUNT(*) FROM information_schema.processlist WHERE command = 'Binlog Dump'"
 _FILTER = re.compile(r"Replicate_.*_(DB|Table|Ids)")
@@ -183,6 +185,11 @@ def replication(session: Session) -> Replication | None:
     """How this server follows another one; None: it follows nobody."""
     rows = session.named("SHOW ALL SLAVES STATUS")  # only this has the heartbeats
     return next((_replication(row) for row in rows if not row["Connection_name"]), None)
+
+
+def count_unconfirmed(session: Session) -> int:
+    """Return how many commits stopped waiting without a replica's answer, since the server's start or FLUSH STATUS."""
+    return int(session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_master_no_tx'")[0][1])
 
 
 def replica_hosts(session: Session) -> list[tuple[int, str]]:

@@ -6,15 +6,18 @@ from dataclasses import replace
 from math import inf
 
 from hamgr.executor.agent import ActionContext
+from hamgr.executor.old_primary import OldPrimary, name_failover
+from hamgr.executor.sets import SAVED
 from hamgr.kube.errors import KubeError
-from hamgr.kube.objects import Obj, uid_of
+from hamgr.kube.objects import Obj, name_of, uid_of
 from hamgr.kube.pods import address_of
-from hamgr_agents.replication.instance_pod import certificates_of
+from hamgr_agents.replication.gtid import Writers
+from hamgr_agents.replication.instance_pod import DONOR, EXPORT, certificates_of
 from hamgr_agents.replication.ledger import Entry, entry_for
-from hamgr_agents.replication.sidecar import Sidecar, ledger_entry
+from hamgr_agents.replication.sidecar import Sidecar, Summary, ledger_entry
 from hamgr_agents.replication.tending import State
-from hamgr_agents.set_agent.access import Cached, SetAccess
-from hamgr_agents.set_agent.init_container import replaced_by
+from hamgr_agents.set_agent.access import SetAccess
+from hamgr_agents.set_agent.init_container import preparation_variable, replaced_by
 from hamgr_agents.set_agent.parameters import copy_port_of
 from hamgr_agents.sql import authorities, said
 
@@ -27,41 +30,60 @@ class DivergenceLedger(SetAccess):
 
     def __init__(self) -> None:
         super().__init__()
-        self._ledger: dict[str, tuple[str, Cached]] = {}  # instance: the entry that was asked for last
+        self._ledger: dict[tuple[str, bool], tuple[str, Summary, float]] = {}  # the last file of each kind; until when
         self._diverged: dict[str, Entry] = {}  # instance: the last entry of what it has written itself
 
-    def _read_ledger(self, ctx: ActionContext, state: State, key: str) -> str | None:
-        """What the divergence ledger has of a replica that is kept out, or of a master that was replaced; empty:
-        nothing, or it cannot be told. None: it is being written, which a restart would cut short."""
+    def _read_ledger(self, ctx: ActionContext, state: State, key: str) -> dict[str, str] | None:
+        """Return the attributes that report the ledger of a replica that is kept out, or of a replaced primary.
+        None: a file is being written, which a restart would cut short."""
         pod = next(self._running(ctx, ctx.number or 0), None)
-        if pod is None or not (state.apart or replaced_by(pod)):
-            return ""
-        name = f"replaced-{replaced_by(pod).partition('@')[0]}"
-        own, beyond = None, None
-        with self._guard:
-            if state.apart:
-                own = entry_for(self._diverged.get(ctx.instance), uid_of(pod), state.apart, ctx.clock())
-                self._diverged[ctx.instance], name, beyond = own, own.name, state.masters.joined(own.before)
-            of, known = self._ledger.get(ctx.instance, ("", Cached("", 0.0)))
-        if of == name and known.until > ctx.clock() and (own is None or own.written is not None):
-            return known.value
-        silent = f"the sidecar of pod {uid_of(pod)} has not reported on {name}"
-        try:
-            entry = ledger_entry(self._sidecar(ctx, pod, key), name, beyond)
-            self._since(silent, False)
-            if entry is None:
+        if pod is None:
+            return {}
+        files: dict[str, Summary] = {}
+        attributes: dict[str, str] = {}
+        if term := replaced_by(pod).partition("@")[0]:
+            name = f"replaced-{term}"
+            if (summary := self._summarize(ctx, pod, key, name)) is None:
                 return None
-            known = Cached(entry, inf)
+            files[name] = summary
+            if summary.count is not None:
+                found = OldPrimary(name_failover(ctx.instance, int(term)), summary.count, _export_command(pod, [name]))
+                attributes |= found.to_attributes(ctx.instance)
+        if state.apart:
+            with self._guard:
+                own = entry_for(self._diverged.get(ctx.instance), uid_of(pod), state.apart, ctx.clock())
+                self._diverged[ctx.instance] = own
+            if (summary := self._summarize(ctx, pod, key, own.name, state.masters.joined(own.before))) is None:
+                return None
+            files[own.name], own.written = summary, summary.count is not None
+        if texts := {name: summary.text for name, summary in files.items() if summary.text}:
+            command = _export_command(pod, list(texts))
+            export = f". To export each of them once: `{command}`" if command else ""
+            attributes[f"{SAVED}{ctx.instance}"] = "; ".join(texts.values()) + export
+        return attributes
+
+    def _summarize(
+        self, ctx: ActionContext, pod: Obj, key: str, name: str, beyond: Writers | None = None
+    ) -> Summary | None:
+        """Return `ledger_entry`, cached. A sidecar that fails counts as having no such file, and is asked again."""
+        slot, file = (ctx.instance, beyond is None), f"{name} of pod {uid_of(pod)}"
+        with self._guard:
+            cached, known, until = self._ledger.get(slot, ("", Summary(), 0.0))
+        if cached == file and until > ctx.clock():
+            return known
+        silent = f"the sidecar has not reported on {file}"
+        try:
+            summary, until = ledger_entry(self._sidecar(ctx, pod, key), name, beyond), inf
+            self._since(silent, False)
         except (OSError, ValueError, KeyError, KubeError) as error:
             if isinstance(error, TimeoutError) and self._since(silent, True) < _BUSY_S:
                 return None
             ctx.log.warning("ledger_not_read", error=said(error))
-            known = Cached("", ctx.clock() + _LEDGER_S)
-        with self._guard:
-            self._ledger[ctx.instance] = name, known
-            if own is not None:
-                own.written = known.until == inf
-        return known.value
+            summary, until = Summary(), ctx.clock() + _LEDGER_S
+        if summary is not None:
+            with self._guard:
+                self._ledger[slot] = file, summary, until
+        return summary
 
     def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
         """Raises as `secret_value`."""
@@ -70,3 +92,11 @@ class DivergenceLedger(SetAccess):
             return plain
         ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
         return replace(plain, ca=authorities(ca), identity="\n".join(identity))
+
+
+def _export_command(pod: Obj, names: list[str]) -> str:
+    """Return the command that prints these files as SQL; empty for a pod of a release that had none."""
+    if not preparation_variable(pod, EXPORT):
+        return ""
+    script = f"{preparation_variable(pod, 'HAMGR_DATA')}/hamgr-export.sh"
+    return f"kubectl exec -n {pod['metadata']['namespace']} {name_of(pod)} -c {DONOR} -- sh {script} {' '.join(names)}"

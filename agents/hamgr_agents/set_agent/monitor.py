@@ -15,7 +15,6 @@ from hamgr.executor.sets import (
     NOTE,
     PROMOTED,
     READS,
-    SAVED,
     SEED,
     UNPROBED,
     UNREACHABLE,
@@ -26,7 +25,7 @@ from hamgr.executor.sets import (
 )
 from hamgr.kube.errors import Barred, KubeError, Unavailable
 from hamgr.kube.pods import Judgment, PodState, node_of
-from hamgr_agents.audit import Findings, audit_replication_settings
+from hamgr_agents.audit import Findings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.monitoring import ailing
 from hamgr_agents.observation import access
@@ -46,6 +45,7 @@ from hamgr_agents.set_agent.attributes import (
     unpromotable,
     write_attributes,
 )
+from hamgr_agents.set_agent.audit import InstanceAudit
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.roles import InstanceRoles
 from hamgr_agents.set_agent.start import InstanceStart
@@ -55,7 +55,7 @@ _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on 
 _HOUR_S = 3600.0
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
+class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -227,27 +227,13 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger):
         saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
         if saved is not None and (state.stranded or (state.apart and may_replace)):
             attributes[f"{SEED}{ctx.instance}"] = state.told
-        if saved:
-            attributes[f"{SAVED}{ctx.instance}"] = saved
+        attributes |= saved or {}
         reason = result.reason if result.acted else state.told
         attributes |= result.attributes
         if ctx.interval_ms:
             attributes |= _unsafe(ctx, result, *findings.risks)
             attributes |= {f"{NOTE}{ctx.instance}": None, **_misconfigured(ctx, result, "")}
         return replace(result, reason=reason, attributes=attributes)
-
-    def _audit(self, ctx: ActionContext, session: Session, seen: Seen) -> Findings:
-        """Return the settings, and on the master the tables, that endanger replication."""
-        settings = tuple(audit_replication_settings(session))
-        if seen.read_only:
-            return Findings(settings)
-        is_stalled = seen.waits_s or seen.without_space
-        found = self._table_audit.check(ctx.instance, ctx.clock(), None if is_stalled else session, replicated=True)
-        notes = found.notes
-        if (source := seen.outside_source) is not None:
-            advice = "a restart or switchover drops that, and so does RESET SLAVE ALL"
-            notes += (f"it is set up to replicate from {source.master}:{source.port}, outside the set; {advice}",)
-        return Findings((*settings, *found.risks), notes)
 
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
         """Of a replica that lets hamgr not look: after `max_lag` it may be further behind than that."""

@@ -32,6 +32,14 @@ SET_PARAMETERS = (
         reloadable=True,
     ),
     Parameter(
+        "failover",
+        "How a lost primary is replaced. replica: by a replica, if it has every write that it should; disk: only by "
+        "the primary's own disk, which is slower and also keeps commits that were cancelled with KILL.",
+        type="select",
+        default="replica",
+        choices=("replica", "disk"),
+    ),
+    Parameter(
         "replica_patience",
         "How long the master waits for its last replica before it commits without one",
         type="duration",

@@ -82,7 +82,8 @@ class InstanceRoles(SetAccess):
                 return False
             gave_way = ctx.instance in self._gave_way
         is_handed_over = record.handover is not None and time.time() < record.handover.until
-        return gave_way or (bool(record.alone) and not is_handed_over)
+        needs_disk = bool(record.alone) or ctx.text("failover") == "disk"
+        return gave_way or (needs_disk and not is_handed_over)
 
     def _accepted_by(self, ctx: ActionContext) -> str:
         """Who accepts what this instance's promotion loses; empty: nobody. An order is for one instance, and passes
@@ -131,7 +132,12 @@ class InstanceRoles(SetAccess):
                 return self._not_promoted(ctx, Refused(f"{ctx.instance} is not promoted: {why}"), accepted_by)
             return ActionResult(Ocf.ERR_GENERIC, f"{ctx.instance} cannot be promoted: {said(error)}")
         return ActionResult(
-            Ocf.OK, done.reason, instance_attributes(ctx, SCORE_MASTER, "", "yes"), heard=True, has_all=done.has_all
+            Ocf.OK,
+            done.reason,
+            instance_attributes(ctx, SCORE_MASTER, "", "yes"),
+            heard=True,
+            has_all=done.has_all,
+            failover=done.failover,
         )
 
     def _not_promoted(self, ctx: ActionContext, refused: Refused, accepted_by: str) -> ActionResult:

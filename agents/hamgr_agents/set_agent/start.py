@@ -131,6 +131,7 @@ class InstanceStart(SetAccess):
             threads=ctx.integer("replica_threads") or 0,
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
+            commit_guard=ctx.text("failover") != "disk",
         )
         donors = [_donor_at(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]
         if record.master is not None and not donors and not (record.anew and record.master == number):

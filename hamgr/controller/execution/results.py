@@ -31,6 +31,7 @@ from hamgr.controller.transition.last_start import found
 from hamgr.controller.transition.refusals import Refusals, as_before
 from hamgr.controller.transition.run import TransitionRun, has_failed
 from hamgr.executor.ocf import RUNS, ExecStatus, Ocf
+from hamgr.executor.old_primary import OldPrimary
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.sets import (
     AILING,
@@ -300,6 +301,8 @@ class OperationResults:
             return
         self._cluster_state.set_state(history.set_attributes(before, new))
         state, name = self._cluster_state.state(result.op.node), result.op.name
+        if found := OldPrimary.from_attributes(name, new):
+            self._recorder.emit_old_primary(name, result.op.node, found)
         if saved := new.get(f"{SAVED}{name}"):
             text = f"{name} on {result.op.node} had errant transactions: {saved}"
             self._recorder.emit("diverged", text, level="warning", node=result.op.node, resource=name)

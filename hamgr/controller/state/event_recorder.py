@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import asdict
 from datetime import UTC, datetime
 from typing import Any
 
@@ -11,6 +12,7 @@ import structlog
 from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.cluster.state import WriteQueue
 from hamgr.executor.ocf import Ocf
+from hamgr.executor.old_primary import OldPrimary
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
@@ -87,9 +89,15 @@ class EventRecorder:
                 took_ms=result.exec_ms,
                 **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
                 **_given(before_at=round(result.before_at, 3), has_all=result.has_all, purpose=purpose),
+                **_given(failover=result.failover),
             )
         else:
             log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)
+
+    def emit_old_primary(self, instance: str, node: str, found: OldPrimary) -> None:
+        """Record what the disk of a replaced primary had, which settles the data verdict of its incident."""
+        text = f"read the disk of the old primary {instance}; transactions that only it had: {found.transactions}"
+        self.emit("old_primary_read", text, node=node, resource=instance, **asdict(found))
 
     def emit_fence(self, record: FenceRecord, running: Sequence[str]) -> None:
         """Tell how a fence has ended. running: what is on record there."""

@@ -287,6 +287,29 @@ def test_a_promoted_instance_is_replaced_by_another(more, data):
     assert one.data_certain == bool(more)
 
 
+@pytest.mark.parametrize(
+    ("reading", "data"),
+    [
+        (None, "Not confirmed yet: db:1 has every write that a replica confirmed"),
+        (("db:0@4", 0), "Not confirmed yet"),
+        (("db:0@2", 0), "No acknowledged write was lost: the disk of db:0 had no transaction that db:1 lacks."),
+        (("db:0@2", 90), "A loss cannot be excluded: 90 transactions of db:0 did not reach db:1."),
+    ],
+)
+def test_only_the_old_disk_excludes_a_loss_and_the_first_promotion_does_not_count(reading, data):
+    log = Log()
+    promoted(log, 5, "db:0", "n1", "the set is new")
+    promoted(a_master_is_lost(log), 14, "db:1", "n2", "why", has_all=True, failover="db:0@2")
+    if reading:
+        log.add(
+            3000, "old_primary_read", "x", resource="db:0", failover=reading[0], transactions=reading[1], export="e"
+        )
+    (one,) = incidents(log.events, [fence(11)])
+    assert one.data.startswith(data)
+    assert one.data_certain == (reading == ("db:0@2", 0))
+    assert ("`e`" in one.data) == (reading == ("db:0@2", 90))
+
+
 def test_a_set_is_down_from_the_loss_of_its_master_until_a_promotion_whatever_its_replicas_do():
     log = Log()
     log.add(5, "operation", "its pod is being deleted", "warning", "n2", "db:1", task="monitor", before_at=NOON + 4)

@@ -42,7 +42,7 @@ def test_a_replica_that_has_just_begun_to_follow_finds_what_it_has_acknowledged(
         disk.stage("pvc-1", "n1", replica.home)
         replica.start(f"--tmpdir={tmp_path}")
         made.gone = {0}
-        assert "it has every acknowledged write" in made.promote(1).reason
+        assert "it has every write that a replica confirmed" in made.promote(1).reason
         assert replica.ids() == set(range(5))
     finally:
         stop_all([replica])

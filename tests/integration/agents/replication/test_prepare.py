@@ -18,7 +18,7 @@ from pathlib import Path
 import hamgr_agents.replication
 import pymysql
 import pytest
-from fixtures.databases import AS_ROOT, Database, needs_mariadb
+from fixtures.databases import AS_ROOT, Database, load, needs_mariadb
 from fixtures.ports import free_port
 from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
@@ -128,8 +128,10 @@ def test_a_replaced_master_rejoins_without_a_copy_and_only_one_start_takes_anyth
     assert "what this server had beyond" in said
     assert "INSERT" in (made.databases[0].data / "hamgr-saved" / "replaced-2.sql").read_text()
     with donor(made.databases[0]) as address:
-        assert ledger_entry(sidecar(address), "replaced-2").endswith("on `app`.`t`, kept in hamgr-saved/replaced-2.sql")
-        assert ledger_entry(sidecar(address), "replaced-3") == ""
+        assert ledger_entry(sidecar(address), "replaced-2").text.endswith(
+            "on `app`.`t`, kept in hamgr-saved/replaced-2.sql"
+        )
+        assert ledger_entry(sidecar(address), "replaced-3").count is None
     made.databases[0].start()
     assert not position(failover.partition("@")[2]).lacks(made.look(0).written)
     made.gone = set()
@@ -285,7 +287,7 @@ def test_a_diverged_instance_is_replaced_by_a_copy_and_what_it_had_is_kept(datab
     assert state.broken
     with donor(stray) as address:
         wait_until(lambda: ledger_entry(sidecar(address), "stray", state.masters))
-        listed = ledger_entry(sidecar(address), "stray")
+        listed = ledger_entry(sidecar(address), "stray").text
         for who, name in ((sidecar(address, "wrong"), "stray"), (sidecar(address), "../stray")):
             with pytest.raises((ValueError, OSError)):
                 ledger_entry(who, name)
@@ -545,3 +547,46 @@ def test_a_copy_ignores_a_position_that_a_dump_has_set_on_its_donor(databases: D
     made.settle()
     master.sql("INSERT INTO app.t VALUES (2, 1)")
     wait_until(lambda: replica.ids() == {1, 2})
+
+
+def test_one_command_exports_all_that_only_the_old_primary_had_as_sql_that_loads(databases):
+    made = started(databases, 2)
+    old, new = made.databases
+    old.sql("USE app", "CREATE TABLE shared (id INT PRIMARY KEY)")
+    new.sql("STOP SLAVE IO_THREAD")
+    old.sql(
+        "SET GLOBAL rpl_semi_sync_master_enabled = 0",
+        "USE app",
+        "CREATE TABLE more (id INT PRIMARY KEY, b BLOB)",
+        "INSERT INTO more VALUES (1, 'a\0b\nc')",
+        "INSERT INTO t VALUES (1, 1)",
+        "SET GLOBAL rpl_semi_sync_master_enabled = 1",
+    )
+    with Writer(old.port, first=100):  # these commits are rolled back, so only the first file has them
+        wait_until(lambda: made.look(0).waits_s > 0.2)
+        old.kill()
+    made.gone = {0}
+    assert made.promote(1).failover == "db:0@2"
+    written(made, 1, first=1000)
+    prepare(old, replaced=made.record.replaced[0], export=(SCRIPTS / "export.sh").read_text())
+    old.start()
+    old.sql("SET GLOBAL rpl_semi_sync_master_enabled = 0", "USE app", "CREATE TABLE later (id INT PRIMARY KEY)")
+    made.gone = set()
+    masters = made.tend(0).masters
+    with donor(old) as address:
+        wait_until(lambda: ledger_entry(sidecar(address), "diverged-1", masters))
+        count = ledger_entry(sidecar(address), "replaced-2").count
+    exported = subprocess.run(["sh", old.data / "hamgr-export.sh"], capture_output=True, check=True).stdout
+    before = made.look(1)
+    load(new, exported)
+    assert before.written.lacks(made.look(1).written) == count + 1
+    assert not made.look(1).state.beyond(before.state).has_of(1), "they must not look like the old primary's GTIDs"
+    assert new.sql("SELECT b FROM app.more") == [(b"a\0b\nc",)]
+    assert not new.sql("SELECT * FROM app.later")
+    assert 1 in new.ids()
+    assert new.ids() & {100, 101, 102, 103}
+
+    new.sql("DROP TABLE app.more", "UPDATE app.t SET who = 7 WHERE id = 1")
+    with pytest.raises(AssertionError, match="Duplicate entry"):
+        load(new, exported)
+    assert new.sql("SELECT who FROM app.t WHERE id = 1") == [(7,)], "a newer row must not be overwritten"

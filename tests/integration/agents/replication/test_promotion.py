@@ -200,7 +200,7 @@ def test_that_the_master_was_out_of_reach_is_no_reason_against_a_replica_that_wa
     replica.sql("STOP SLAVE")
     made.gone = {0}
     assert not made.tend(1).broken
-    assert made.promote(1).reason == "promoted db:1: it has every acknowledged write"
+    assert made.promote(1).reason == "promoted db:1: it has every write that a replica confirmed"
 
 
 def test_a_copy_that_was_made_across_a_switchover_knows_of_all_that_the_former_master_wrote(
@@ -445,7 +445,7 @@ def test_an_unrelated_instance_keeps_no_replica_from_taking_over(databases: Data
     wait_until(lambda: made.tend(0) and not made.record.alone)
     made.databases[0].kill()
     made.gone = {0}
-    assert made.promote(2).reason == "promoted db:2: it has every acknowledged write"
+    assert made.promote(2).reason == "promoted db:2: it has every write that a replica confirmed"
 
 
 def led_by_the_second(databases: Databases) -> ReplicatedSet:
@@ -603,7 +603,7 @@ def fails_over_to(made: ReplicatedSet, master: int, replica: int, left_behind: i
         made.databases[left_behind].start()
     with pytest.raises(Refused, match="errant transactions"):
         made.promote(left_behind)
-    assert "it has every acknowledged write" in made.promote(replica).reason
+    assert "it has every write that a replica confirmed" in made.promote(replica).reason
     assert 300 in made.databases[replica].ids()
 
 
@@ -849,7 +849,7 @@ def test_no_failover_goes_to_a_history_that_was_left_before_the_record_was_lost(
     made.gone = {1}
     with pytest.raises(Refused, match="db:0 is not promoted"):
         made.promote(0)
-    assert "it has every acknowledged write" in made.promote(2).reason
+    assert "it has every write that a replica confirmed" in made.promote(2).reason
     assert 300 in third.ids()
 
 

@@ -129,7 +129,7 @@ def test_the_master_crashes_and_nothing_acknowledged_is_lost(databases: Database
         wait_until(lambda: len(writer.acknowledged) >= 200)
         made.databases[0].kill()
     made.gone = {0}
-    assert made.promote(1).reason == "promoted db:1: it has every acknowledged write"
+    assert made.promote(1).reason == "promoted db:1: it has every write that a replica confirmed"
     assert writer.acknowledged <= made.databases[1].ids()
     assert made.record.replaced[0].startswith("2@0-0-")
     written(made, 1, first=1_000_000)
@@ -741,7 +741,7 @@ def test_servers_that_speak_oracles_sql_switch_over_and_fail_over(databases: Dat
     made.settle()
     made.databases[1].kill()
     made.gone = {1}
-    assert "it has every acknowledged write" in made.promote(0).reason
+    assert "it has every write that a replica confirmed" in made.promote(0).reason
     assert "SQL syntax" not in made.databases[0].log  # of its init file
 
 

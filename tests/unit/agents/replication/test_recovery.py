@@ -25,7 +25,7 @@ THREE = SetRecord(master=0, term=1, armed=frozenset({1, 2}))
 
 def test_a_replica_that_has_what_was_acknowledged_is_promoted() -> None:
     judged = judge(PAIR, 1, {1: has(10)}, {0: "db:0"})
-    assert judged == Promote("promoted db:1: it has every acknowledged write")
+    assert judged == Promote("promoted db:1: it has every write that a replica confirmed")
 
 
 def test_the_master_itself_goes_on_whoever_is_missing() -> None:

@@ -1,0 +1,59 @@
+"""Decide from the data of recorded events whether promotions lost acknowledged writes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import IntEnum
+
+from hamgr.api.events import Event
+
+Numbered = tuple[int, Event]
+
+
+class _Loss(IntEnum):
+    """From best to worst."""
+
+    EXCLUDED = 0
+    UNCHECKED = 1
+    NOT_EXCLUDED = 2
+    POSSIBLE = 3
+
+
+_HEADLINES = {
+    _Loss.EXCLUDED: "No acknowledged write was lost",
+    _Loss.UNCHECKED: "Not confirmed yet",
+    _Loss.NOT_EXCLUDED: "A loss cannot be excluded",
+    _Loss.POSSIBLE: "Acknowledged writes may be missing",
+}
+
+
+def judge_promotions(promotions: Sequence[Numbered], readings: Sequence[Numbered]) -> tuple[str, bool]:
+    """Return the verdict, and whether it excludes a loss. readings: all events `old_primary_read`, oldest first."""
+    judged = [_judge(promotion, [each for at, each in readings if at > number]) for number, promotion in promotions]
+    worst = max(loss for loss, _ in judged)
+    reasons = [reason for loss, reason in judged if loss is worst or loss is not _Loss.EXCLUDED]
+    return f"{_HEADLINES[worst]}: {'; '.join(reasons)}.", worst is _Loss.EXCLUDED
+
+
+def _judge(promotion: Event, readings: Sequence[Event]) -> tuple[_Loss, str]:
+    failover, new = str(promotion.data.get("failover", "")), promotion.resource
+    old = failover.rpartition("@")[0]
+    found = [each.data for each in readings if each.data.get("failover") == failover]
+    count = max((each["transactions"] for each in found), default=0)
+    missing = f"{count} transaction{'' if count == 1 else 's'} of {old} did not reach {new}"
+    export = f". To export as SQL: `{found[-1]['export']}`" if found and found[-1].get("export") else ""
+    if not promotion.data.get("has_all"):
+        return _Loss.POSSIBLE, promotion.text + (f"; {missing}{export}" if count else "")
+    if not failover:
+        return _Loss.EXCLUDED, promotion.text.partition(": ")[2]
+    if not found:
+        return _Loss.UNCHECKED, (
+            f"{new} has every write that a replica confirmed. A commit that was cancelled with KILL can have got OK "
+            f"without that; the disk of {old} would show it, and has not been read"
+        )
+    if count:
+        return _Loss.NOT_EXCLUDED, (
+            f"{missing}. That is usual for commits in progress, whose clients get no OK unless a commit is cancelled "
+            f"with KILL{export}"
+        )
+    return _Loss.EXCLUDED, f"the disk of {old} had no transaction that {new} lacks"
