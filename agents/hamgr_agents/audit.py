@@ -27,10 +27,15 @@ _REQUIRED = {"binlog_format": "ROW", "gtid_strict_mode": "ON", "slave_exec_mode"
 
 @dataclass(frozen=True, slots=True)
 class Findings:
-    """risks: how acknowledged writes can be lost. notes: what else the operator should know."""
+    """risks: how acknowledged writes can be lost. notes: what else the operator should know.
+    problems: other warnings."""
 
     risks: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    problems: tuple[str, ...] = ()
+
+    def __add__(self, other: Findings) -> Findings:
+        return Findings(self.risks + other.risks, self.notes + other.notes, self.problems + other.problems)
 
 
 class TableAudit:

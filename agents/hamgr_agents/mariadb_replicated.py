@@ -18,6 +18,7 @@ from hamgr.kube.objects import Obj
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS
 from hamgr_agents.replication.record import from_json
+from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.replication.view import replication
 from hamgr_agents.set_agent.attributes import role_of
 from hamgr_agents.set_agent.monitor import InstanceMonitor
@@ -78,7 +79,7 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
 
     def takes_writes(self, session: Session) -> bool:
         """An instance that is not promoted is read-only, and nothing is written there but what it receives."""
-        return not int(session.one("SELECT @@read_only"))
+        return not is_read_only(session.one("SELECT @@read_only"))
 
     def attributes(self, ctx: ActionContext, session: Session, pod: Obj) -> Mapping[str, str | None]:
         """None: hamgr gives the servers of a set their settings itself."""

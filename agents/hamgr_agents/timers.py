@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from hamgr_agents.monitoring import UNWATCHED_S
@@ -17,6 +19,7 @@ class Since:
     _ended: dict[str, float] = field(default_factory=dict)
     _asked: dict[str, float] = field(default_factory=dict)
     _lately: dict[str, tuple[str, float]] = field(default_factory=dict)
+    _goals: dict[str, deque[tuple[str, float]]] = field(default_factory=dict)
     _guard: threading.Lock = field(default_factory=threading.Lock)
 
     def lately(self, what: str, found: str, within_s: float) -> str:
@@ -27,6 +30,17 @@ class Since:
             if found:
                 self._lately[what] = found, now + within_s
             return self._lately.get(what, ("", now))[0]
+
+    def behind(self, what: str, goal: str, has_reached: Callable[[str], bool]) -> float:
+        """Note where a moving goal is now, and return the age of its oldest noted position that is not reached."""
+        with self._guard:
+            now = time.monotonic()
+            self._goals = {key: each for key, each in self._goals.items() if each and now - each[-1][1] < UNWATCHED_S}
+            goals = self._goals.setdefault(what, deque())
+            goals.append((goal, now))
+            while goals and has_reached(goals[0][0]):
+                goals.popleft()
+            return now - goals[0][1] if goals else 0.0
 
     def unchanged(self, what: str, value: str) -> float:
         """Seconds since it was first seen to have this value; 0 without one."""

@@ -41,6 +41,7 @@ __all__ = [
     "UNREACHABLE",
     "UNSAFE",
     "UNSTARTABLE",
+    "UNSUPPORTED",
     "UNTENDED",
     "UNWATCHED",
     "WITNESS",
@@ -78,6 +79,8 @@ UNSTARTABLE = "unstartable-"
 """Prefix of an attribute of any instance that runs and says what its next start would lack: a warning."""
 UNTENDED = "untended-"
 """Prefix of an attribute of a promoted instance that says why its agent cannot look after it: critical."""
+UNSUPPORTED = "unsupported-"
+"""Prefix of an attribute of a set's instance that says why its server's version is not supported: critical."""
 AILING = "ailing-"
 """Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
 MISCONFIGURED = "misconfigured-"
@@ -100,6 +103,7 @@ PREFIXES = (
     UNPROBED,
     UNREACHABLE,
     UNSTARTABLE,
+    UNSUPPORTED,
     UNTENDED,
     AILING,
     MISCONFIGURED,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from hamgr_agents.replication.group import Group
-from hamgr_agents.replication.settings import DURABLE, server_settings
+from hamgr_agents.replication.settings import DURABLE, UNSYNCED, server_settings
 from hamgr_agents.replication.tending import TURN_S
 from hamgr_agents.sql import Session, writing
 
@@ -20,6 +20,8 @@ def drifted(session: Session) -> dict[str, str]:
     """Those that are not what the server was started with, and what they are."""
     waits, *row = session.rows("SELECT " + ", ".join(f"@@{name}" for name in (_ENABLED, *_NAMES)))[0]
     found = {name: str(now) for (name, value), now in zip(_NAMES.items(), row, strict=True) if str(now) != str(value)}
+    if found.get("sync_relay_log") == str(UNSYNCED):  # `relay_log` manages this value
+        del found["sync_relay_log"]
     # The status takes a query of its own: information_schema.global_status does not answer while commits wait.
     return found | ({_STATUS: "OFF"} if int(waits) and _has_fallen_back(session) else {})
 

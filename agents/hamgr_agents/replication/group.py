@@ -50,6 +50,7 @@ class Terms:
     events: bool = True
     ca: str = ""
     disk_only: bool = False  # a lost primary is replaced only by its own disk
+    sync_relay_log: bool = True
 
     @property
     def password_problem(self) -> str:

@@ -20,6 +20,7 @@ from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
+from hamgr_agents.replication.versions import RANGES, SUPPORTED
 
 PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
@@ -121,6 +122,8 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
             {"name": "HAMGR_INIT_FILE", "value": INIT_FILE},
             {"name": "HAMGR_AT_START", "value": at_start(server.replica.user)},
             {"name": EXPORT, "value": _script("export.sh").rstrip()},
+            {"name": "HAMGR_VERSIONS", "value": RANGES},
+            {"name": "HAMGR_SUPPORTED", "value": SUPPORTED},
             {"name": REPLACED, "value": instance.replaced},
             {"name": SEEDED, "value": instance.seed},
             {

@@ -5,7 +5,8 @@
 # HOST:PORT ...), HAMGR_SET and HAMGR_KEY (their set's name and password),
 # HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
 # HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
-# server's init file, and its text), HAMGR_EXPORT (the text of export.sh).
+# server's init file, and its text), HAMGR_EXPORT (the text of export.sh), HAMGR_VERSIONS and HAMGR_SUPPORTED
+# (the releases on which a set may begin, as ranges and as a sentence).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
@@ -118,7 +119,7 @@ rejoin() {
     save "replaced-${HAMGR_REPLACED%%@*}" "${HAMGR_REPLACED#*@}"
     note hamgr-replaced "$HAMGR_REPLACED"
     printf 'SHUTDOWN;\n' >"$run/end.sql"
-    ! once "$run/end.sql" "$@" --init-rpl-role=SLAVE || return 0
+    ! once "$run/end.sql" "$@" --init-rpl-role=SLAVE --rpl-semi-sync-slave-enabled=1 || return 0
     if without_innodb; then
         say "InnoDB does not start: is the disk full?"
     elif [ "$code" = 137 ]; then
@@ -255,6 +256,18 @@ seed() {
     say "the copy is in place"
 }
 
+refuse_unsupported_server() { # before it opens the data, which another release may convert
+    version=$(mariadbd --no-defaults --version | sed -n 's/.* Ver \([0-9.]*\).*/\1/p')
+    number=$(echo "$version" | awk -F. '{ print $1 * 10000 + $2 * 100 + $3 }')
+    for range in $HAMGR_VERSIONS; do
+        [ "$number" -lt "${range%-*}" ] || [ "$number" -gt "${range#*-}" ] || return 0
+    done
+    say "server version ${version:-unknown} is not supported: $HAMGR_SUPPORTED"
+    exit 78
+}
+
+# Only in a new set: one that has run must still be able to fail over.
+[ -e "$data/$HAMGR_INIT_FILE" ] || [ -n "${HAMGR_DONORS:-}" ] || [ -z "${HAMGR_VERSIONS:-}" ] || refuse_unsupported_server
 mkdir -p "$data"
 noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
 noted hamgr-export.sh "${HAMGR_EXPORT:-}" || note hamgr-export.sh "${HAMGR_EXPORT:-}" || : # the disk may be full

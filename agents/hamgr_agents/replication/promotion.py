@@ -28,6 +28,7 @@ from hamgr_agents.replication.recovery import (
     loss_order,
     surpassing,
 )
+from hamgr_agents.replication.relay_log import may_have_lost_relay_log
 from hamgr_agents.replication.settings import ACCOUNTS, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -49,6 +50,7 @@ from hamgr_agents.replication.steps import (
     why_unfit,
     write_mark,
 )
+from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.replication.view import Seen, look, replication
 from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
 
@@ -392,7 +394,7 @@ def _hear_out(group: Group, own: Seen) -> tuple[dict[int, Seen], set[int]]:
 
 def _refuse_beside(group: Group, session: Session, number: int) -> None:
     """Raises Refused of an instance that takes writes: it is the master, whatever the record says."""
-    if not int(session.one("SELECT @@read_only")):
+    if not is_read_only(session.one("SELECT @@read_only")):
         raise Refused(f"{group.names[group.me]} is not promoted: {group.name(number)} takes writes")
 
 
@@ -569,6 +571,8 @@ def _what_it_has(session: Session, group: Group, record: SetRecord, number: int,
         raise NotYet("its data shows no replication history: writes that it acknowledged may be missing")
     if number in record.armed and not record.is_guess and (why := why_position_is_unreliable(record, seen)):
         raise NotYet(seen.why_no_copy(had_filter=True) if number in record.incomplete else why)
+    if number in record.armed and not record.is_guess and may_have_lost_relay_log(group, record, number, seen):
+        raise NotYet("it was restarted with an unsynced relay log, and may have lost writes that it acknowledged")
     return _as_heard(group, record, number, seen, unapplied)
 
 

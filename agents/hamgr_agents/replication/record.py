@@ -94,6 +94,7 @@ class SetRecord:
     ceilings: Mapping[int, str] = field(default_factory=dict)  # replicas that were down when the master restarted, and
     # the master's position then: one that comes back with more has numbers that the master has used again
     isolation: Isolation | None = None  # erased before a replica follows, or the master resumes or continues alone
+    unsynced: frozenset[int] = frozenset()  # who may have acknowledged what was not on its disk: see `relay_log`
     unconfirmed: int = 0  # `view.count_unconfirmed` of the primary when a replica last had all of those commits
 
     def has_its_disk(self, number: int, disk: str) -> bool:
@@ -186,7 +187,7 @@ class SetRecord:
         ceilings = {n: at for n, at in self.ceilings.items() if n != master}
         if master in self.excluded:  # the set changes its history: the new mark tells who shares that
             excluded, ceilings = {n: each for n, each in excluded.items() if each.cause is not Cause.DIVERGED}, {}
-        new = replace(new, excluded=excluded, ceilings=ceilings)
+        new = replace(new, excluded=excluded, ceilings=ceilings, unsynced=self.unsynced)
         return replace(new, disabled_events=self.disabled_events, incomplete=incomplete, unrelated=self.unrelated)
 
     def gone_back_to(self, number: int, copies: Copies) -> SetRecord:
@@ -285,6 +286,7 @@ class SetRecord:
             "replaced": {str(n): t for n, t in sorted(self.replaced.items())},
             "unheard": {str(n): t for n, t in sorted(self.unheard.items())},
             "mark": self.mark,
+            "unsynced": sorted(self.unsynced),
             "unconfirmed": self.unconfirmed,
             "reached": str(self.reached),
             "anew": self.anew,
@@ -344,6 +346,7 @@ def from_json(value: Mapping[str, Any]) -> SetRecord:
             mark=int(value.get("mark") or 0),
             reached=writers(value.get("reached") or ""),
             unconfirmed=int(value.get("unconfirmed") or 0),
+            unsynced=frozenset(int(n) for n in value.get("unsynced") or []),
             anew=bool(value.get("anew")),
             handover=Handover(int(handover[0]), str(handover[1]), float(handover[2]), handover[3:] == [True])
             if handover

@@ -5,12 +5,18 @@ from __future__ import annotations
 import hashlib
 import re
 
+from hamgr_agents.replication.versions import IS_READ_ONLY
+
 _FOR_EVER_MS = 18446744073709551615
+
+UNSYNCED = 9973
+"""The sync_relay_log of a replica that need not sync: near the default, and unlikely from a DBA. See `relay_log`."""
 
 INIT_FILE = "hamgr-init.sql"
 """In the data directory: it has `at_start`, which a server runs before it lets anybody in."""
 _FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
-_SETTINGS = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{};".format(
+_SETTINGS = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{}{};".format(
+    ", GLOBAL rpl_semi_sync_slave_enabled = 1",  # or a replica skips what it wrote as a primary and has to get back
     "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS),
     " /*M!101100 , GLOBAL replicate_rewrite_db = '' */",  # a variable since MariaDB 10.11
 )
@@ -21,7 +27,8 @@ _OF_A_SET = "hamgr_replica_[0-9a-f]{8}"
 
 GUARD_ERROR = 31054
 APPLIER_GUARD = (
-    "EXECUTE IMMEDIATE IF(@@read_only AND @@gtid_binlog_state REGEXP '-[2-4][0-9]{9}-' AND (@@sql_slave_skip_counter "
+    f"EXECUTE IMMEDIATE IF({IS_READ_ONLY} "
+    "AND @@gtid_binlog_state REGEXP '-[2-4][0-9]{9}-' AND (@@sql_slave_skip_counter "
     "OR CONCAT(',', @@gtid_slave_pos, ',/,', @@gtid_binlog_state, ',') "
     "REGEXP ',(?<gtid>[0-9-]+),(?=.*/)(?!.*/.*,(?P=gtid),)'), "
     f"'SIGNAL SQLSTATE ''45000'' SET MYSQL_ERRNO = {GUARD_ERROR}', 'DO 0')"
@@ -93,6 +100,8 @@ def server_settings(number: int = 0, data: str = "", log: str = "", threads: int
         "relay-log": "relay-bin",
         "log-slave-updates": 1,
         "binlog-format": "ROW",
+        "log-bin-trust-function-creators": 1,  # or only SUPER could create triggers and functions; rows are safe
+        "loose-slave-connections-needed-for-purge": 0,
         "gtid-strict-mode": 1,
         "sync-binlog": 1,
         "innodb-flush-log-at-trx-commit": 1,
@@ -106,8 +115,7 @@ def server_settings(number: int = 0, data: str = "", log: str = "", threads: int
         "slave-parallel-mode": "optimistic",
         "slave-net-timeout": 4,  # a dead master is noticed before: who is connecting anew takes a second to stop
         "rpl-semi-sync-master-enabled": 0,
-        # Always: a replica without it skips what it wrote itself as a master and has to get back after a failover.
-        "rpl-semi-sync-slave-enabled": 1,
+        "rpl-semi-sync-slave-enabled": 0,  # until the init file runs: see `versions`
         "rpl-semi-sync-master-wait-point": "AFTER_SYNC",
         "rpl-semi-sync-master-timeout": _FOR_EVER_MS,
         "rpl-semi-sync-master-wait-no-slave": 1,

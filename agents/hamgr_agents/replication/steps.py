@@ -15,6 +15,7 @@ from pathlib import PurePosixPath
 
 from hamgr_agents.audit import why_binlog_is_incomplete
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
+from hamgr_agents.replication.versions import is_read_only, why_unsupported
 from hamgr_agents.replication.view import (
     GUARD_SESSION,
     HEARTBEAT_S,
@@ -229,6 +230,7 @@ def set_history(session: Session, state: Writers) -> None:
     ordered = sorted(state.last.items(), key=lambda each: each[1])  # of a domain, the last one is its position
     gtids = ",".join(f"{domain}-{server}-{sequence}" for (domain, server), sequence in ordered)
     _count_as_applied(session)  # or its position would be nowhere between these two, which no other leader could finish
+    _end_readers(session, _threads(session, "command = 'Binlog Dump'"))
     _run_as_one(session, "EXECUTE IMMEDIATE 'RESET MASTER'; SET GLOBAL gtid_binlog_state = %s;", gtids)
 
 
@@ -248,7 +250,7 @@ def open_for_writes(session: Session, *, waits: bool, events: bool, disabled: Co
 def set_events(session: Session, *, events: bool, disabled: Collection[str]) -> None:
     """Have a server that takes writes run scheduled events, or not. Any other one runs none, and stays so."""
     read_only, scheduler = session.rows("SELECT @@read_only, @@event_scheduler")[0]
-    if events and not int(read_only) and scheduler == "OFF":
+    if events and not is_read_only(read_only) and scheduler == "OFF":
         _enable_events(session, disabled)
         session.run("SET GLOBAL event_scheduler = ON")
     elif not events and scheduler == "ON":
@@ -287,6 +289,9 @@ def _enable_events(session: Session, disabled: Collection[str]) -> None:
 
 def why_unfit(session: Session) -> str:
     """What a server's configuration has that no argument overrules and no set can work with; empty: nothing."""
+    seen = look(session)
+    if not seen.is_member and (why := why_unsupported(seen.version)):  # a member's set has only lost its record
+        return why
     if why := why_binlog_is_incomplete(session):
         return why
     data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
@@ -376,10 +381,15 @@ def end_lost_connection(session: Session, replica: tuple[int, str], account: str
     for suspects in ([n for n, host in ours.items() if host not in others], list(ours), [int(row[0]) for row in found]):
         if replica not in replica_hosts(session) or session.rows(since, newest, account):  # it lives, and is back
             return
-        _kill(session, suspects)
-        until = time.monotonic() + _SLICE_S
-        while _threads(session, "command IN ('Binlog Dump', 'Killed')") & set(suspects) and time.monotonic() < until:
-            time.sleep(_PAUSE_S)
+        _end_readers(session, suspects)
+
+
+def _end_readers(session: Session, numbers: Collection[int]) -> None:
+    """End connections that read the binary log, and give them a moment to go."""
+    _kill(session, numbers)
+    until = time.monotonic() + _SLICE_S
+    while _threads(session, "command IN ('Binlog Dump', 'Killed')") & set(numbers) and time.monotonic() < until:
+        time.sleep(_PAUSE_S)
 
 
 def end_stuck_readers(session: Session) -> None:

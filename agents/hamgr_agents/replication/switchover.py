@@ -8,6 +8,7 @@ from hamgr_agents.replication.continuity import explain, find_break, why_positio
 from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.promotion import Refused, why_not_promotable
 from hamgr_agents.replication.steps import applied, quote_name
+from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.replication.view import look
 from hamgr_agents.sql import LOCK_WAIT_TIMEOUT, Session, code_of, is_silence, said
 
@@ -70,6 +71,8 @@ def _find_obstacle_on_successor(group: Group, number: int, catch_up_s: float) ->
         cause = find_break(group, record, number, seen)
         doubt = explain(cause, group.name(number)) if cause else why_position_is_unreliable(record, seen)
         if why := why_not_promotable(seen, record, number) or doubt:
+            return why
+        if (why := why_unsupported(seen.version)) and not why_unsupported(group.look_at(group.me).version):
             return why
         if seen.behind_s() > group.terms.lag_s:
             return f"it is more than {group.terms.lag_s:g} s behind (max_lag)"

@@ -17,9 +17,10 @@ from hamgr_agents.replication.continuity import (
     was_reset,
 )
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
-from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark
+from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark, position
 from hamgr_agents.replication.record import LOST, Cause, SetRecord
 from hamgr_agents.replication.recovery import how_to_choose
+from hamgr_agents.replication.relay_log import keep_relay_mode
 from hamgr_agents.replication.settings import SET_GUARD, report_host, server_id
 from hamgr_agents.replication.steps import (
     NotYet,
@@ -73,6 +74,8 @@ _SILENT_S = 1.5
 _LAGS_S = 5.0
 """For how long a lag counts after it was seen: a replica that is catching up says 0 whenever it has applied all that
 it has received so far."""
+_BACKLOG_S = 2.0
+"""A backlog is shown once it is this old: a busy replica always lacks the last few transactions."""
 _DUMP_S = 30.0
 """How long a dump gets to finish the schema mysql. Rewriting gtid_slave_pos adds rows to InnoDB's statistics tables,
 which would collide with the rows that the dump inserts there next."""
@@ -463,6 +466,7 @@ def tend_replica(group: Group, since: Since) -> State:
         return State(told, told, broken=True, stranded=not master.read_only, kind=ReplicaState.BROKEN)
     if not master.read_only:
         _end_lost_connection(group, record.master, seen.replication)
+        keep_relay_mode(group, record, seen)
     if not master.read_only and (
         seen.receives_in_silence()
         or not _follows(group, record, seen.replication)
@@ -477,7 +481,7 @@ def tend_replica(group: Group, since: Since) -> State:
             return State(str(error), str(error))
     elif not master.read_only:
         _note_disk(group, record, seen)
-    return _state(group, record, seen, since, "")
+    return _state(group, record, seen, since, "", master.written)
 
 
 def _needs_position_repair(group: Group, seen: Seen, since: Since) -> bool:
@@ -677,8 +681,10 @@ def _rejoin(group: Group, session: Session, record: SetRecord, seen: Seen, maste
     follow(session, group.source(record.master if record.master is not None else group.me))
 
 
-def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_trouble: str) -> State:
-    """What is told of a replica that has nothing of its own."""
+def _state(
+    group: Group, record: SetRecord, seen: Seen, since: Since, master_trouble: str, goal: Position | None = None
+) -> State:
+    """What is told of a replica that has nothing of its own. goal: the primary's position, if it answered."""
     now, name = seen.replication, group.names[group.me]
     if now is None:
         return State(master_trouble or "has no master yet", "it has no master")
@@ -695,14 +701,18 @@ def _state(group: Group, record: SetRecord, seen: Seen, since: Since, master_tro
         stale = idle_s > group.terms.lag_s
         broken = now.code == _NOT_SENT
         return State(told, told if stale or broken else "yes", fit=group.me in record.armed, broken=broken)
-    behind = seen.behind_s()
+    # Seconds_Behind_Master covers only what was received.
+    goal = goal or seen.has()
+    backlog_s = since.behind(f"{name} in term {record.term}", str(goal), lambda at: seen.applied.covers(position(at)))
+    behind = max(seen.behind_s(), backlog_s)
+    backlog = f"{_rounded(behind)} s behind, backlog in transactions: about {_rounded(seen.applied.lacks(goal))}"
     blocked_s = since.unchanged(f"{name} is blocked", str(seen.applied) if seen.blocked else "")
-    if lag := since.lately(
-        f"{name} lags", f"{_rounded(behind)} s behind" if behind > group.terms.lag_s else "", _LAGS_S
-    ):
+    if lag := since.lately(f"{name} lags", backlog if behind > group.terms.lag_s else "", _LAGS_S):
         return State(lag, f"it is {lag}", kind=ReplicaState.LAGGING)
     if blocked_s >= _CATCH_UP_S:
         return State("replication waits for a lock that a session holds", fit=group.me in record.armed)
+    if backlog_s >= _BACKLOG_S:
+        return State(backlog, fit=group.me in record.armed, kind=ReplicaState.LAGGING)
     return State("" if group.me in record.armed else "catching up", fit=group.me in record.armed)
 
 

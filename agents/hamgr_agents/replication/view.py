@@ -9,7 +9,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from hamgr_agents.replication.gtid import Position, Writers, highest, position, writers
-from hamgr_agents.replication.settings import ACCOUNTS, APPLIER_GUARD, GUARD_ERROR
+from hamgr_agents.replication.settings import ACCOUNTS, APPLIER_GUARD, GUARD_ERROR, UNSYNCED
+from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.sql import STARVING, UNACKNOWLEDGED, Session, without_credentials
 
 HEARTBEAT_S = 0.25
@@ -76,6 +77,8 @@ class Seen:
     blocked: bool = False  # applying waits for a table lock or a global read lock
     guarded: bool = True  # init_slave is APPLIER_GUARD
     outside_source: Replication | None = None  # a member's connection to a server outside the set
+    is_unsynced: bool = False  # sync_relay_log is `UNSYNCED`
+    version: str = ""
 
     def follows_an_instance(self) -> bool:
         """Return whether hamgr has made it a replica since it was last promoted."""
@@ -133,7 +136,8 @@ _LOOK = (
     "@@rpl_semi_sync_master_enabled, @@init_slave, @@report_user, "
     f"(SELECT MAX(time_ms) FROM {UNACKNOWLEDGED}), {STARVING}, "
     "EXISTS (SELECT 1 FROM information_schema.processlist "
-    "WHERE command IN ('Slave_SQL', 'Slave_worker') AND state LIKE 'Waiting for % lock')"
+    "WHERE command IN ('Slave_SQL', 'Slave_worker') AND state LIKE 'Waiting for % lock'), "
+    "@@sync_relay_log, @@version"
 )
 
 
@@ -143,15 +147,14 @@ def look(session: Session) -> Seen:
     It has to answer also while commits wait for an acknowledgement. With a second one behind the first, whoever reads
     information_schema.global_status waits as well; SHOW STATUS for one name does not.
     """
-    read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving, blocked = session.rows(
-        _LOOK
-    )[0]
+    *row, relay_sync, version = session.rows(_LOOK)[0]
+    read_only, server_id, written, applied, state, waits, guard, account, oldest_ms, starving, blocked = row
     follows = replication(session)  # first: one that connects just now acknowledges by the time that it receives
     acknowledges = session.rows("SHOW STATUS LIKE 'Rpl_semi_sync_slave_status'")
     logged = writers(_text(state))
     unlogged = writers(_text(applied)).beyond(logged)
     seen = Seen(
-        read_only=bool(int(read_only)),
+        read_only=is_read_only(read_only),
         server_id=int(server_id),
         written=position(_text(written)),
         applied=position(_text(applied)),
@@ -164,6 +167,8 @@ def look(session: Session) -> Seen:
         unlogged=unlogged,
         blocked=bool(int(blocked)),
         guarded=_text(guard) == APPLIER_GUARD,
+        is_unsynced=int(relay_sync) == UNSYNCED,
+        version=_text(version),
     )
     return _correct_by_binary_log(seen, logged, _text(account)) if logged.has_mark() else seen
 

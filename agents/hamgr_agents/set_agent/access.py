@@ -75,6 +75,7 @@ class SetAccess(MariaDbAgent):
             patience_s=ctx.seconds("replica_patience"),
             lag_s=ctx.seconds("max_lag"),
             events=ctx.flag("events"),
+            sync_relay_log=ctx.flag("sync_relay_log"),
             disk_only=ctx.text("failover") == "disk",
             ca=f"{CERTIFICATES}/ca.crt" if any(map(certificates_of, self._running(ctx, ctx.number or 0))) else "",
         )

@@ -3,33 +3,60 @@
 from __future__ import annotations
 
 from hamgr.executor.agent import ActionContext
+from hamgr.kube.objects import PVC
 from hamgr_agents.audit import Findings, audit_replication_settings
-from hamgr_agents.replication.instance_pod import DONOR, has_commit_guard
+from hamgr_agents.observation import access
+from hamgr_agents.replication.binlog_space import audit_binlog_space
+from hamgr_agents.replication.instance_pod import DONOR, data_claim, has_commit_guard
 from hamgr_agents.replication.view import GUARD_SESSION, Seen
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.sql import Session
 
 _GUARD_RECONNECT_S = 10.0
+_SPACE_EVERY_S = 20.0
+_STALLED_S = 0.2  # on a busy primary some commit waits all the time
+_SYNC_COST = (
+    "replicas sync every event, which can cut write throughput to a fraction; the parameter `sync_relay_log: false` "
+    "avoids that (docs/replication.md)"
+)
 _UNGUARDED = "so a KILL during a failover can lose acknowledged writes"
 
 
 class InstanceAudit(SetAccess):
     """The checks of each recurring monitor."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._space: dict[str, tuple[float, Findings]] = {}  # instance: when it is checked next, and the last result
+
     def _audit(self, ctx: ActionContext, session: Session, seen: Seen) -> Findings:
-        """Return the findings about the settings and, on the primary, about its tables and its pod."""
-        settings = Findings(tuple(audit_replication_settings(session)))
+        """Return the findings about settings and logs and, on the primary, about its tables and its pod."""
+        unless_stalled = None if seen.without_space or seen.waits_s > _STALLED_S else session
+        found = Findings(tuple(audit_replication_settings(session))) + self._audit_space(ctx, unless_stalled)
         if seen.read_only:
-            return settings
-        is_stalled = seen.waits_s or seen.without_space
-        parts = (
-            settings,
-            self._table_audit.check(ctx.instance, ctx.clock(), None if is_stalled else session, replicated=True),
-            _audit_outside_source(seen),
-            self._audit_commit_guard(ctx, session),
-        )
-        risks = tuple(risk for part in parts for risk in part.risks)
-        return Findings(risks, tuple(note for part in parts for note in part.notes))
+            return found
+        found += self._table_audit.check(ctx.instance, ctx.clock(), unless_stalled, replicated=True)
+        found += _audit_outside_source(seen) + self._audit_commit_guard(ctx, session)
+        return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
+
+    def _audit_space(self, ctx: ActionContext, session: Session | None) -> Findings:
+        now = ctx.clock()
+        due, found = self._space.setdefault(ctx.instance, (now + _SPACE_EVERY_S / 4, Findings()))  # not in a failover
+        if session is not None and now >= due:
+            self._space[ctx.instance] = now + _SPACE_EVERY_S, found  # also if the query fails
+            found = audit_binlog_space(session, self._read_capacity(ctx))
+            self._space[ctx.instance] = now + _SPACE_EVERY_S, found
+        return found
+
+    def _read_capacity(self, ctx: ActionContext) -> int:
+        """Return the size of the instance's disk in bytes, or 0 if it is unknown."""
+        from kubernetes.utils.quantity import parse_quantity
+
+        for pod in self._running(ctx, ctx.number or 0):
+            claim = access(ctx).cache.get(PVC, data_claim(pod["spec"], ctx.text("container")), ctx.text("namespace"))
+            capacity = ((claim or {}).get("status") or {}).get("capacity") or {}
+            return int(parse_quantity(capacity.get("storage", 0)))  # type: ignore[no-untyped-call]
+        return 0
 
     def _audit_commit_guard(self, ctx: ActionContext, session: Session) -> Findings:
         if ctx.text("failover") == "disk":

@@ -19,6 +19,7 @@ from hamgr.executor.sets import (
     UNPROBED,
     UNREACHABLE,
     UNSAFE,
+    UNSUPPORTED,
     UNTENDED,
     UNWATCHED,
     promotion_score,
@@ -36,6 +37,7 @@ from hamgr_agents.replication.instance_pod import reports_as
 from hamgr_agents.replication.promotion import Refused, SetBack, note_events, promote
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, stop_reconnecting, tend_master, tend_replica
+from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.replication.view import Seen, look, still_receives
 from hamgr_agents.set_agent.attributes import (
     SCORE_MASTER,
@@ -196,9 +198,8 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 }
                 attributes[f"{ALONE}{ctx.instance}"] = "yes" if state.alone else None
                 reason = result.reason or state.told
-                attributes |= {**result.attributes, **_unsafe(ctx, result, state.foreign, *findings.risks)}
-                attributes[f"{NOTE}{ctx.instance}"] = "; ".join(findings.notes) or None
-                attributes |= _misconfigured(ctx, result, group.terms.password_problem)
+                findings = Findings((state.foreign,), (), (group.terms.password_problem,)) + findings
+                attributes |= {**result.attributes, **_report_findings(ctx, result, seen, findings)}
                 # Whoever has to accept a loss wants to know since when.
                 acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
@@ -231,8 +232,7 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         reason = result.reason if result.acted else state.told
         attributes |= result.attributes
         if ctx.interval_ms:
-            attributes |= _unsafe(ctx, result, *findings.risks)
-            attributes |= {f"{NOTE}{ctx.instance}": None, **_misconfigured(ctx, result, "")}
+            attributes |= _report_findings(ctx, result, seen, findings)
         return replace(result, reason=reason, attributes=attributes)
 
     def _no_reads(self, ctx: ActionContext, why: str) -> dict[str, str | None]:
@@ -277,13 +277,12 @@ def _restore_settings(
     )
 
 
-def _misconfigured(ctx: ActionContext, result: ActionResult, problem: str) -> dict[str, str | None]:
-    name = f"{MISCONFIGURED}{ctx.instance}"
-    return {name: "; ".join(filter(None, (result.attributes.get(name), problem))) or None}
-
-
-def _unsafe(ctx: ActionContext, result: ActionResult, *risks: str) -> dict[str, str | None]:
-    """How a master may lose acknowledged writes: by settings that could not be restored, and by these risks."""
-    name = f"{UNSAFE}{ctx.instance}"
-    found = (result.attributes.get(name), *risks)
-    return {name: "; ".join(filter(None, found)) or None}
+def _report_findings(ctx: ActionContext, result: ActionResult, seen: Seen, findings: Findings) -> dict[str, str | None]:
+    """Return the attributes for an audit, with the warnings that the result has already."""
+    texts = {
+        UNSAFE: (result.attributes.get(f"{UNSAFE}{ctx.instance}"), *findings.risks),
+        MISCONFIGURED: (result.attributes.get(f"{MISCONFIGURED}{ctx.instance}"), *findings.problems),
+        NOTE: findings.notes,
+        UNSUPPORTED: (why_unsupported(seen.version),),
+    }
+    return {f"{prefix}{ctx.instance}": "; ".join(filter(None, each)) or None for prefix, each in texts.items()}

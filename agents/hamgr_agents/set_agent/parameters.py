@@ -40,6 +40,14 @@ SET_PARAMETERS = (
         choices=("replica", "disk"),
     ),
     Parameter(
+        "sync_relay_log",
+        "Replicas sync each event before they acknowledge it, which limits write throughput. false: they do not, and "
+        "a replica that restarted while the primary was down waits for the primary's disk.",
+        type="boolean",
+        default="true",
+        reloadable=True,
+    ),
+    Parameter(
         "replica_patience",
         "How long the master waits for its last replica before it commits without one",
         type="duration",

@@ -20,6 +20,7 @@ from hamgr.executor.sets import (
     ALONE,
     NOTE,
     READS,
+    UNSUPPORTED,
     UNTENDED,
     WRITES,
     has_stopped_following,
@@ -48,6 +49,9 @@ def of_replicas(doc: StatusDoc) -> Iterator[Lasting]:
     leaves = ((top, leaf) for top in doc.resources for leaf in primitives(top))
     for top, leaf in (pair for pair in leaves if pair[1].role in ("Promoted", "Unpromoted")):
         for node in (node for node in doc.nodes if node.name in leaf.nodes):
+            if why := node.attributes.get(f"{UNSUPPORTED}{leaf.id}"):
+                text = f"{leaf.id} on {node.name}: {why}. A failover may fail or lose writes: change the image"
+                yield Lasting(Finding("unsupported-server", text, CRITICAL, resource=leaf.id, node=node.name), 0.0)
             if leaf.role == "Promoted":
                 if why := node.attributes.get(f"{WRITES}{leaf.id}", "") or _waits_unwatched(top, leaf, node, doc):
                     text = f"writes to {leaf.id} on {node.name} wait: {why}"

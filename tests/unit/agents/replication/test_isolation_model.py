@@ -3,6 +3,9 @@
 The master is never fenced, and is always reachable. Monitors may use arbitrarily old views, and each statement
 may arrive arbitrarily late, as a frozen leader's does. Two attempts at isolation overlap. An unreachable replica is one
 whose step is never taken. Each rule of the protocol is also removed in turn, which must yield a counterexample.
+
+A second exploration lets replicas stop and resume syncing their relay logs, and lose power. The primary's disk keeps
+every commit, so its power loss is a restart.
 """
 
 from collections import deque
@@ -23,6 +26,13 @@ RULES = (
     "replicas restart stopped",
     "the master restarts closed",
 )
+RELAY_RULES = (
+    "record before not syncing",
+    "a restart resumes syncing",
+    "distrust a restarted replica",
+    "alone before trusting again",
+    "apply before leaving the record",
+)
 
 
 class State(NamedTuple):
@@ -42,16 +52,25 @@ class State(NamedTuple):
     holders: frozenset = frozenset()  # the replicas that have the one write of the model
     acknowledged: bool = False
     successor_has_it: bool = False
+    unsynced: frozenset = frozenset()  # in etcd
+    not_syncing: frozenset = frozenset()  # servers with the value UNSYNCED
+    volatile: frozenset = frozenset()  # holders that have the write only in the page cache
 
 
 def server_steps(s, replicas, rules):
     for r in s.receiving:
-        yield f"{r} receives the write", s._replace(holders=s.holders | {r})
+        volatile = s.volatile | ({r} & s.not_syncing - s.holders)
+        yield f"{r} receives the write", s._replace(holders=s.holders | {r}, volatile=volatile)
     if s.writable and (s.holders or s.foreign or not s.waits):
         yield "the client gets OK", s._replace(acknowledged=True)
     for r in replicas:
         receiving = s.receiving - {r} if "replicas restart stopped" in rules else s.receiving | ({r} & s.armed)
-        yield f"{r} restarts", s._replace(receiving=receiving, late_starts=s.late_starts - {r})
+        not_syncing = s.not_syncing - {r} if "a restart resumes syncing" in rules else s.not_syncing
+        restarted = s._replace(receiving=receiving, late_starts=s.late_starts - {r}, not_syncing=not_syncing)
+        yield f"{r} restarts", restarted
+        if r in s.volatile:
+            yield f"{r} loses power", restarted._replace(holders=s.holders - {r}, volatile=s.volatile - {r})
+            yield f"{r} applies the write", s._replace(volatile=s.volatile - {r})
     closed = "the master restarts closed" in rules
     yield "the master restarts", s._replace(writable=not closed, waits=closed, late_degrade=False)
     for r in s.late_starts:
@@ -73,11 +92,25 @@ def monitor_steps(s, replicas, rules):
         before = erased if "following erases the attempt" in rules else s
         yield f"arm {r}", before._replace(armed=s.armed | {r}, late_starts=s.late_starts | {r})
         others = s.armed - {r}
-        if r not in s.receiving | s.late_starts and others and (r not in s.holders or s.holders & others):
-            yield f"disarm {r}", s._replace(armed=others, holders=s.holders - {r})
-    if not s.foreign and (s.holders or not s.acknowledged):
+        may_be_needed = r in s.holders or (r in s.unsynced and s.acknowledged)
+        if r not in s.receiving | s.late_starts and others and (not may_be_needed or s.holders & others - s.volatile):
+            yield f"disarm {r}", s._replace(armed=others, holders=s.holders - {r}, volatile=s.volatile - {r})
+    if not s.foreign and (s.holders - s.volatile or not s.acknowledged):
         late = s.late_degrade and "end late sessions on the master" not in rules
         yield "clear alone", erased._replace(alone=False, waits=True, late_degrade=late)
+
+
+def relay_steps(s, replicas, rules):
+    if s.replaced or not set(RELAY_RULES) & set(rules):
+        return
+    for r in replicas:
+        after = s._replace(alone=True, attempt=None, proved=False) if "alone before trusting again" in rules else s
+        after = after._replace(unsynced=s.unsynced | {r}) if "record before not syncing" in rules else after
+        yield f"{r} stops syncing", after._replace(not_syncing=s.not_syncing | {r})
+        yield f"{r} resumes syncing", s._replace(not_syncing=s.not_syncing - {r})
+        has_applied = r in s.holders - s.volatile or not (s.holders or s.acknowledged)
+        if r not in s.not_syncing and (has_applied or "apply before leaving the record" not in rules):
+            yield f"{r} counts as synced", s._replace(unsynced=s.unsynced - {r})
 
 
 def failover_steps(s, _replicas, rules):
@@ -99,6 +132,8 @@ def failover_steps(s, _replicas, rules):
     if s.promotion:
         attempt, left = s.promotion
         for r in left:
+            if r in s.unsynced - s.not_syncing and "distrust a restarted replica" in rules:
+                continue
             has_it = s.successor_has_it or r in s.holders
             yield f"read {r}", s._replace(promotion=(attempt, left - {r}), successor_has_it=has_it)
         if not left and (s.attempt == attempt or "promotion checks the record" not in rules):
@@ -115,7 +150,7 @@ def explore(count, rules):
         can_acknowledge = s.writable and (s.receiving or s.foreign or not s.waits)
         if s.replaced and (can_acknowledge or (s.acknowledged and not s.successor_has_it)):
             return paths[s], paths
-        for steps in (server_steps, monitor_steps, failover_steps):
+        for steps in (server_steps, monitor_steps, relay_steps, failover_steps):
             for name, after in steps(s, replicas, rules):
                 if after not in paths:
                     paths[after] = (*paths[s], name)
@@ -135,3 +170,16 @@ def test_no_interleaving_loses_a_write_or_lets_two_servers_acknowledge(replicas)
 def test_each_rule_is_needed(rule):
     counterexample, _ = explore(2 if rule == "all replicas" else 1, set(RULES) - {rule})
     assert "promote" in counterexample
+
+
+def test_no_power_loss_loses_a_write_with_an_unsynced_relay_log():
+    counterexample, states = explore(1, RULES + RELAY_RULES)
+    print(f"{len(states)} states")
+    assert counterexample is None
+    assert any(state.replaced and state.acknowledged and state.not_syncing for state in states)
+
+
+@pytest.mark.parametrize("rule", RELAY_RULES)
+def test_each_rule_for_relay_logs_is_needed(rule):
+    counterexample, _ = explore(1, {*RULES, *RELAY_RULES} - {rule})
+    assert {"1 loses power", "promote"} <= set(counterexample)

@@ -15,6 +15,7 @@ from hamgr_agents.replication.gtid import writers
 from hamgr_agents.replication.instance_pod import PREPARE
 from hamgr_agents.replication.promotion import Refused, _last_of
 from hamgr_agents.replication.record import Handover, SetRecord
+from hamgr_agents.replication.sidecar import Summary
 from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.start import _choose_donors
 
@@ -255,13 +256,16 @@ def test_certificates_are_read_again_once_an_hour() -> None:
     assert times == [True, False, True]
 
 
-@pytest.mark.parametrize(("entry", "told"), [("1 transaction", {"saved-db:1"}), (OSError("no space"), set())])
+@pytest.mark.parametrize(
+    ("entry", "told"), [(Summary(1, "1 transaction"), {"saved-db:1"}), (OSError("no space"), set())]
+)
 def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     pods: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch, entry: object, told: set[str]
 ) -> None:
     agent = ReplicatedMariaDbAgent()
-    for name in ("Session", "end_late_session", "look", "drift"):
+    for name in ("Session", "end_late_session", "drift"):
         monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr(
         "hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("kept out", apart=writers("0-2-7"))
     )
@@ -280,10 +284,10 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
     agent, pod = ReplicatedMariaDbAgent(), {"metadata": {"uid": "first"}, "spec": {}}
     files: dict[str, str] = {}
 
-    def ledger_entry(_sidecar: object, name: str, beyond: object) -> str | None:
+    def ledger_entry(_sidecar: object, name: str, beyond: object) -> Summary | None:
         is_there = name in files
         files.setdefault(name, str(beyond))
-        return name if is_there else None
+        return Summary(1, name) if is_there else None
 
     def monitor(second: int) -> tuple[str | None, bool]:
         state = State("kept out", apart=writers(f"0-2-{7 + second}"), masters=writers("0-1-6"))
@@ -291,8 +295,9 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
         said = agent._tend_server(replace(ctx, clock=lambda: second), ActionResult(Ocf.OK)).attributes
         return said.get("saved-db:1"), "seed-db:1" in said
 
-    for name in ("Session", "end_late_session", "look", "drift"):
+    for name in ("Session", "end_late_session", "drift"):
         monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
     monkeypatch.setattr(agent, "_group", Mock())
     monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))

@@ -1,0 +1,61 @@
+"""Let a replica acknowledge without syncing its relay log, and decide when that log can be trusted.
+
+docs/replication-safety.md has the argument. Every server starts with sync_relay_log=1, and only `keep_relay_mode` sets
+`UNSYNCED`. So that value proves that the server's process, and with it the host's page cache and the mount, has lived
+since then. A replica that is on record as unsynced and has another value may have lost what it acknowledged.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from hamgr_agents.replication.group import Group
+from hamgr_agents.replication.record import SetRecord
+from hamgr_agents.replication.settings import UNSYNCED
+from hamgr_agents.replication.steps import NotYet, applied
+from hamgr_agents.replication.view import Seen, look
+from hamgr_agents.sql import writing
+
+_WAIT_S = 1.0
+
+
+def may_have_lost_relay_log(group: Group, record: SetRecord, number: int, seen: Seen) -> bool:
+    """Return whether a replica may lack what it acknowledged. The parameter counts too, for a restored etcd."""
+    return (number in record.unsynced or not group.terms.sync_relay_log) and not seen.is_unsynced
+
+
+def keep_relay_mode(group: Group, record: SetRecord, seen: Seen) -> None:
+    """Apply the parameter `sync_relay_log` to this replica, while the primary takes writes. Raises NotYet."""
+    is_recorded = group.me in record.unsynced
+    if not group.terms.sync_relay_log:
+        if not (is_recorded and seen.is_unsynced):
+            _stop_syncing(group, record)
+    elif is_recorded or seen.is_unsynced:
+        _resume_syncing(group, record)
+
+
+def _stop_syncing(group: Group, record: SetRecord) -> None:
+    """Setting the value erases the evidence of a restart, so the primary first counts as alone."""
+
+    def change(now: SetRecord) -> SetRecord:
+        if now.term != record.term:
+            raise NotYet("another instance has just been promoted")
+        if group.me in now.armed:
+            now = replace(now, alone=now.alone or f"{group.names[group.me]} has just been started", isolation=None)
+        return replace(now, unsynced=now.unsynced | {group.me})
+
+    with writing(group.locate(group.me), group.admit, _WAIT_S) as session:  # a restart in between ends the session
+        group.update(change)
+        session.run(f"SET GLOBAL sync_relay_log = {UNSYNCED}")
+
+
+def _resume_syncing(group: Group, record: SetRecord) -> None:
+    """The replica stays on record until it has applied, and so synced, all that it may have acknowledged unsynced."""
+    with writing(group.locate(group.me), group.admit, _WAIT_S) as session:
+        group.update(lambda now: replace(now, unsynced=now.unsynced | {group.me}))
+        session.run("SET GLOBAL sync_relay_log = 1")
+        source = look(session).replication
+        if source is not None and source.sql and applied(session, group.look_at(record.master or 0).written, _WAIT_S):
+            group.update(
+                lambda now: replace(now, unsynced=now.unsynced - {group.me}) if now.term == record.term else now
+            )
