@@ -79,7 +79,6 @@ spec:
       containers:
         - name: mariadb
           image: mariadb:10.11
-          args: [--binlog-expire-logs-seconds=259200, --max-binlog-size=256M]    # keep binary logs for three days
           env:
             - name: MARIADB_ROOT_PASSWORD
               valueFrom:

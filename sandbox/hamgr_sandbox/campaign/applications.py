@@ -93,6 +93,7 @@ class KeyValue:
     selector = f"hamgr.io/resource={APPLICATION}"
     group, service, resource = "store", APPLICATION, APPLICATION
     speaks, port = "kv", PORT
+    busy = False
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
         return _KV_OBJECTS
@@ -163,6 +164,7 @@ _SET = """resources:
             restart_grace: 4s
             on_divergence: reseed
             promote_after: {promote_after}
+            sync_relay_log: {syncs}
           operations:
             monitor: {{interval: {monitor_s}s, timeout: 10s}}
   - {{id: writes, agent: service, params: {{service: mariadb-rw, resource: mariadb}}}}
@@ -188,8 +190,10 @@ class ReplicatedPair:
     group, service, resource = "mariadb-set", "mariadb-rw", "mariadb"
     speaks, port = "sql", 3306
 
-    def __init__(self, instances: int = 2, *, cloud: bool = False) -> None:
-        """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof."""
+    def __init__(self, instances: int = 2, *, cloud: bool = False, busy: bool = False) -> None:
+        """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof.
+        busy: many clients and a query watchdog, and replicas do not sync their relay logs."""
+        self.busy = busy
         self._cloud = cloud
         self._instances = instances
         self._password = next(
@@ -203,7 +207,12 @@ class ReplicatedPair:
 
     def resources(self, shape: Shape) -> str:
         promote_after = "replication-proof" if self._cloud else "fence"
-        return _SET.format(promote_after=promote_after, instances=self._instances, monitor_s=shape.monitor_s)
+        return _SET.format(
+            promote_after=promote_after,
+            syncs=str(not self.busy).lower(),
+            instances=self._instances,
+            monitor_s=shape.monitor_s,
+        )
 
     def schedule(self, seed: int) -> Schedule:
         return draw_with_slow_detach(seed) if self._cloud else for_a_set(seed)
@@ -303,5 +312,6 @@ APPLICATIONS: Mapping[str, Callable[[], Application]] = {
     "replicated": ReplicatedPair,
     "replicated-three": partial(ReplicatedPair, 3),
     "cloud-pair": partial(ReplicatedPair, 2, cloud=True),
+    "busy-pair": partial(ReplicatedPair, 2, cloud=True, busy=True),
     "cloud-three": partial(ReplicatedPair, 3, cloud=True),
 }

@@ -28,10 +28,11 @@ Connect: TypeAlias = Callable[[], AbstractContextManager[Write]]
 class Client:
     """Writes numbered keys from a thread of its own, until stopped. `stop` ends it for good."""
 
-    def __init__(self, connect: Connect, prefix: str) -> None:
+    def __init__(self, connect: Connect, prefix: str, pace_s: float = _PACE_S) -> None:
         """connect: asked anew after each error. prefix: of all keys."""
         self._connect = connect
         self._prefix = prefix
+        self._pace_s = pace_s
         self._stop = threading.Event()
         self._lock = threading.Lock()
         self._acknowledged: list[tuple[float, Acknowledged]] = []
@@ -65,14 +66,14 @@ class Client:
         while not self._stop.is_set():
             try:
                 with self._connect() as write:
-                    while not self._stop.wait(_PACE_S):
+                    while not self._stop.wait(self._pace_s):
                         number += 1
                         key, value = f"{self._prefix}{number}", str(time.time_ns())
                         seq = write(key, value)
                         with self._lock:
                             self._acknowledged.append((time.monotonic(), Acknowledged(seq, key, value)))
             except OSError:
-                self._stop.wait(_PACE_S)
+                self._stop.wait(self._pace_s)
 
 
 @contextmanager

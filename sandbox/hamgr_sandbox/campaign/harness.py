@@ -108,6 +108,7 @@ class Application(Protocol):
     service: str
     resource: str
     speaks: str
+    busy: bool  # see `partitioned_client`
     port: int
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:

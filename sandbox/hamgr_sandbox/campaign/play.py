@@ -226,7 +226,9 @@ class Play:
             raise ValueError("the application runs nowhere")
         host = self._harness.sandbox.host(str(pod["spec"]["nodeName"]))
         application, address = self._harness.application, str(pod["status"]["podIP"])
-        inside = PartitionedClient(host, application.speaks, (address, application.port), f"{seed}-inside-")
+        inside = PartitionedClient(
+            host, application.speaks, (address, application.port), f"{seed}-inside-", busy=application.busy
+        )
         try:
             yield
         finally:

@@ -35,6 +35,8 @@ class Images:
         registry = reference.split("/")[0] if "/" in reference else ""
         if registry.partition(":")[0].endswith(".invalid"):
             raise ImageMissing(f'failed to resolve reference "{reference}": lookup {registry}: no such host')
+        if name == "mariadb" and (release := mariadb.find_release(reference)):
+            return mariadb.image(self.store / name, release)
         if name in _KNOWN:
             if name not in self._found:
                 self._found[name] = _KNOWN[name](self.store / name)

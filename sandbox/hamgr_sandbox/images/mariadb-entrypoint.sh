@@ -85,6 +85,7 @@ skip-name-resolve
 ignore-db-dirs = lost+found
 innodb-flush-log-at-trx-commit = 1
 sync-binlog = 1
+expire-logs-days = 10
 innodb-buffer-pool-size = 32M
 innodb-log-file-size = 32M
 innodb-temp-data-file-path = ibtmp1:4M:autoextend

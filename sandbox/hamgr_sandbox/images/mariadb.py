@@ -2,6 +2,7 @@
 
 Initializing a data directory takes 0.8 s, copying one that was initialized before 0.15 s, so the first container of a
 machine makes a template and the others copy it. The template has no passwords: the entry point sets them.
+A tag such as ``11.8`` selects another release, if tools/setup-servers has installed it.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import fcntl
 import os
 import pwd
+import re
 import shutil
 import subprocess
 from contextlib import suppress
@@ -16,15 +18,24 @@ from pathlib import Path
 
 from hamgr_sandbox.images.model import Image, ImageMissing
 
+SERVERS = Path("/var/cache/hamgr-test-servers")
+_MACHINE_CONFIG = "/etc/mysql/mariadb.conf.d"  # loads plugins of the machine's release
 _TEMPLATE_IN_CONTAINER = "/usr/share/hamgr-mariadb-template"
 _DATA, _CONFIG = "/var/lib/mysql", "/etc/mysql/conf.d"
 _ENTRYPOINT = Path(__file__).with_name("mariadb-entrypoint.sh")
 _PROGRAMS = ("mariadbd", "mariadb-install-db")
 
 
-def image(store: Path) -> Image:
-    """The image; ``store`` is where its template is kept."""
-    template = store / "template"
+def find_release(reference: str) -> Path | None:
+    """Return the prefix of the installed release that an image's tag names; None: the machine's own server."""
+    series = re.search(r":(\d+\.\d+)[^/]*$", reference)
+    prefix = SERVERS / f"mariadb-{series[1]}" / "usr" if series else None
+    return prefix if prefix is not None and prefix.is_dir() else None
+
+
+def image(store: Path, release: Path | None = None) -> Image:
+    """The image; ``store`` is where its template is kept. release: from `find_release`."""
+    template = store / (release.parent.name if release else "template")
     return Image(
         entrypoint=("/bin/sh", "/usr/local/bin/mariadb-entrypoint"),
         command=("mariadbd",),
@@ -32,15 +43,16 @@ def image(store: Path) -> Image:
             "MARIADB_TEMPLATE": _TEMPLATE_IN_CONTAINER,
             "MARIADB_DATADIR": _DATA,
             "MARIADB_CONFIG_DIR": _CONFIG,
+            **({"PATH": f"{release}/sbin:{release}/bin:/usr/sbin:/usr/bin:/sbin:/bin"} if release else {}),
         },
         views=((str(template), _TEMPLATE_IN_CONTAINER), (str(_ENTRYPOINT), "/usr/local/bin/mariadb-entrypoint")),
-        volumes=(_DATA, _CONFIG),
-        prepare=lambda: make_template(template),
+        volumes=(_DATA, _CONFIG, *([_MACHINE_CONFIG] if release else [])),
+        prepare=lambda: make_template(template, release),
         prepared=template.is_dir,
     )
 
 
-def make_template(template: Path) -> None:
+def make_template(template: Path, release: Path | None = None) -> None:
     """Initialize a data directory at ``template`` unless it is there. Safe among processes. Raises ImageMissing."""
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     for program in _PROGRAMS:
@@ -53,16 +65,17 @@ def make_template(template: Path) -> None:
             return
         unfinished = template.with_suffix(".new")
         shutil.rmtree(unfinished, ignore_errors=True)
-        _initialize(unfinished, path)
+        _initialize(unfinished, path, release)
         unfinished.rename(template)
 
 
-def _initialize(directory: Path, path: str) -> None:
+def _initialize(directory: Path, path: str, release: Path | None) -> None:
     owner = pwd.getpwuid(os.geteuid()).pw_name
     done = subprocess.run(
         [
-            "mariadb-install-db",
+            f"{release}/bin/mariadb-install-db" if release else "mariadb-install-db",
             "--no-defaults",
+            *([f"--basedir={release}"] if release else []),
             f"--datadir={directory}",
             f"--tmpdir={directory.parent}",  # a server that starts removes the temporary tables of others beside it
             f"--user={owner}",

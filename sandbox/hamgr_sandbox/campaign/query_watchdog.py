@@ -1,0 +1,29 @@
+"""A query watchdog like pt-kill: it ends the application's oldest statement once that has run for a second."""
+
+from __future__ import annotations
+
+import itertools
+import threading
+from contextlib import suppress
+
+import pymysql
+
+from hamgr_sandbox.campaign.client import ACCOUNT, sql_connection
+
+_OLDEST = (
+    "SELECT id FROM information_schema.processlist WHERE command = 'Query' AND time_ms > 1000 ORDER BY time_ms DESC"
+)
+
+
+def kill_slow_statements(address: tuple[str, int], stop: threading.Event) -> None:
+    """Use KILL CONNECTION and KILL QUERY in turn, until stopped."""
+    kinds = itertools.cycle(("CONNECTION", "QUERY"))
+    while not stop.wait(0.25):
+        with (
+            suppress(pymysql.MySQLError, OSError, EOFError),
+            sql_connection(address, ACCOUNT, ACCOUNT) as connection,
+            connection.cursor() as cursor,
+        ):
+            cursor.execute(_OLDEST)
+            if oldest := cursor.fetchone():
+                cursor.execute(f"KILL {next(kinds)} {oldest[0]}")
