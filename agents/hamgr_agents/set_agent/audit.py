@@ -59,14 +59,12 @@ class InstanceAudit(SetAccess):
         return 0
 
     def _audit_commit_guard(self, ctx: ActionContext, session: Session) -> Findings:
-        if ctx.text("failover") == "disk":
+        is_absent = ctx.text("failover") != "disk" and session.one(f"SELECT {GUARD_SESSION}") is None
+        if self._since(f"{ctx.instance} has no commit guard", is_absent) <= _GUARD_RECONNECT_S:
             return Findings()
-        if not all(map(has_commit_guard, self._running(ctx, ctx.number or 0))):
-            return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: `hamgr restart` of the set adds it",))
-        is_absent = session.one(f"SELECT {GUARD_SESSION}") is None
-        if self._since(f"{ctx.instance} has no commit guard", is_absent) > _GUARD_RECONNECT_S:
+        if all(map(has_commit_guard, self._running(ctx, ctx.number or 0))):
             return Findings((f"its commit guard is not connected, {_UNGUARDED}: see the log of container {DONOR}",))
-        return Findings()
+        return Findings(notes=(f"its pod has no commit guard, {_UNGUARDED}: `hamgr restart` of the set adds it",))
 
 
 def _audit_outside_source(seen: Seen) -> Findings:

@@ -20,6 +20,7 @@ import pymysql
 import pytest
 from fixtures.ports import free_port
 from fixtures.scripted_cluster import ScriptedCluster
+from fixtures.server_reports import watch_server
 from fixtures.waiting import wait_until
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.sql import Login, Session, locked
@@ -134,6 +135,7 @@ def serving(datadir: Path, data: Path, tmp_path: Path) -> Iterator[Server]:
         stdout=subprocess.DEVNULL,
         stderr=(tmp_path / "log").open("wb"),
     )
+    watch_server(tmp_path / "log", process)
     made = Server(port, process)
 
     def answers() -> bool:

@@ -22,6 +22,7 @@ from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication import drift, promotion, tending
 from hamgr_agents.replication.accounts import keep_replica_account
+from hamgr_agents.replication.care import CANCELLED
 from hamgr_agents.replication.group import Away, NoPod
 from hamgr_agents.replication.gtid import Position
 from hamgr_agents.replication.promotion import Refused, StillApplying
@@ -565,7 +566,8 @@ def test_what_a_replica_has_received_and_not_acknowledged_does_not_hold_up_write
         assert len(writer.acknowledged) == before
         replica.sql("SET GLOBAL rpl_semi_sync_slave_enabled = 1", *again)
         wait_until(lambda: made.tend(0) and len(writer.acknowledged) > before + 20, 10)
-    assert not any(each["alone"] for each in made.shared.history[alone:])
+    assert {each["alone"] for each in made.shared.history[alone:]} <= {"", CANCELLED}  # the server counts ours too
+    made.settle()
     wait_until(lambda: master.ids() == replica.ids())
     assert writer.acknowledged == master.ids(), "no client was told that its write has failed"
 
@@ -1014,7 +1016,7 @@ def test_no_switchover_begins_towards_a_replica_that_lags_is_errant_or_is_away(
     with replica.session() as dump:
         dump.run("LOCK TABLES app.t READ")
         master.sql("INSERT INTO app.t VALUES (1, 1)")
-        wait_until(lambda: "behind" in made.tend(1).reads)
+        wait_until(lambda: "behind" in made.tend(1).reads and made.look(1).behind_s() > 1)
         with pytest.raises(Refused, match="db:1 cannot take over: it is more than 1 s behind"):
             check_successor(made.group(0), 1)
     wait_until(lambda: replica.ids() == {1} and not made.look(1).behind_s())

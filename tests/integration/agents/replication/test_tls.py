@@ -77,7 +77,7 @@ def test_replicas_copies_and_hamgr_come_by_tls(databases: Databases, tmp_path: P
         with pytest.raises(AssertionError, match="nobody gives a copy"):
             prepare(servers[1], donors=address, tls=str(certificates(tmp_path / "other")))
         ca, certificate, key = ((folder / name).read_text() for name in ("ca.crt", "tls.crt", "tls.key"))
-        assert ledger_entry(sidecar(address, ca=ca, identity=certificate + key), "replaced-1") == ""
+        assert ledger_entry(sidecar(address, ca=ca, identity=certificate + key), "replaced-1").count is None
         host, _, port = address.partition(":")
         idle = [socket.create_connection((host, int(port))) for _ in range(2)]  # more are not let in at a time
         assert "the copy is in place" in prepare(servers[1], donors=" ".join([address] * 4), tls=str(folder))

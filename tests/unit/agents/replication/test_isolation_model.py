@@ -179,6 +179,7 @@ def test_no_power_loss_loses_a_write_with_an_unsynced_relay_log():
     assert any(state.replaced and state.acknowledged and state.not_syncing for state in states)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rule", RELAY_RULES)
 def test_each_rule_for_relay_logs_is_needed(rule):
     counterexample, _ = explore(1, {*RULES, *RELAY_RULES} - {rule})
