@@ -49,6 +49,7 @@ test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_T
 
 test-long: setup-local-examples ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
+	@tools/setup-servers
 	failed=0; \
 	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS) || failed=$$?; \
 	$(MAKE) test-pythons || failed=$$?; \
@@ -157,6 +158,11 @@ bench-scheduler: setup ## compare the scheduler with crm_simulate: process time,
 
 bench-cloud: setup-real ## a host crash with fast and slow storage, beside a plain Deployment; draws docs/failover.svg (root; about an hour)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
+
+.PHONY: bench-replication
+bench-replication: ## sysbench on a plain server, a stock pair and hamgr's pair, and a crash under load (root; about 20 minutes)
+	@tools/setup sysbench:sysbench
+	@$(BIN)/python bench/replication.py $(BENCH_ARGS)
 
 bench-at-rest: ## compare idle CPU time, memory and `hamgr status` with Pacemaker's on the same nodes (root; installs Pacemaker and Corosync)
 	@tools/setup corosync:corosync pacemakerd:pacemaker

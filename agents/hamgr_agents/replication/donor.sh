@@ -24,7 +24,7 @@ if [ "$answer" != "$(printf %s "$nonce${key%.}$nonce" | sha256sum | cut -d' ' -f
     exit 1
 fi
 beyond() { # the transactions of the binary log that a server with this gtid_binlog_state has never had
-    { mariadb-binlog --verbose --skip-annotate-row-events "$HAMGR_DATA/$HAMGR_LOG".[0-9]* || : >"$failed"; } | awk -v state="$1" '
+    { mariadb-binlog --no-defaults --verbose --skip-annotate-row-events "$HAMGR_DATA/$HAMGR_LOG".*[0-9] || : >"$failed"; } | awk -v state="$1" '
         BEGIN { keep = 1; for (n = split(state, all, ","); n; n--) { split(all[n], g, "-"); had[g[1], g[2]] = g[3] } }
         /^#[0-9].*\tGTID [0-9]/ { split(substr($0, index($0, "\tGTID ") + 6), g, "[- ]"); keep = g[3] + 0 > had[g[1], g[2]] + 0 }
         /^DELIMITER ;$/ { keep = 1 }

@@ -59,7 +59,7 @@ without_innodb() { grep -q 'InnoDB: Plugin initialization aborted' "$run/log"; }
 ends_at() { # whether the last transaction of each domain is that of the position (server 0: any): ends_at POSITION FILE...
     position=$1
     shift
-    mariadb-binlog "$@" | grep -o '^#.*GTID [0-9-]*' | sed 's/.* //' >"$run/gtids"
+    mariadb-binlog --no-defaults "$@" | grep -o '^#.*GTID [0-9-]*' | sed 's/.* //' >"$run/gtids"
     for last in $(printf %s "$position" | tr , ' '); do
         grep "^${last%%-*}-" "$run/gtids" | tail -n 1 | grep -qx "$(printf %s "$last" | sed 's/-0-/-[0-9]*-/')" || return 1
     done
@@ -68,10 +68,10 @@ ends_at() { # whether the last transaction of each domain is that of the positio
 save() { # what the binary log has after a position, as statements: save NAME POSITION
     mkdir -p "$saved"
     for count in 1 3 30; do
-        files=$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.[0-9]*" | sort | tail -n "$count")
+        files=$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" | sort | tail -n "$count")
         [ -n "$files" ] || return 0
         # shellcheck disable=SC2086
-        if mariadb-binlog --verbose --skip-annotate-row-events ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log"; then
+        if mariadb-binlog --no-defaults --verbose --skip-annotate-row-events ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log"; then
             sed -Ei '/^\/\*M?!100001 SET @@session[.](gtid_|server_id)/d' "$saved/$1.sql" # the primary would refuse old GTIDs
             say "what this server had beyond ${2:-an empty server} is kept in $saved/$1.sql"
             return 0
@@ -84,14 +84,14 @@ save() { # what the binary log has after a position, as statements: save NAME PO
         fi
     done
     rm -f "$saved/$1.sql"
-    cp "$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.[0-9]*" | sort | tail -n 1)" "$saved/$1.binlog"
+    cp "$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" | sort | tail -n 1)" "$saved/$1.binlog"
     say "the end of the binary log is kept in $saved/$1.binlog ($(tail -n 1 "$run/log"))"
 }
 
 keep_logs() { # the binary logs of data that are about to go: they may have what nobody else has; moved, so no space is needed
     kept=$saved/reseeded-$(date +%Y%m%d-%H%M%S)
     mkdir -p "$kept"
-    find "$data" -maxdepth 1 -name "$HAMGR_LOG.[0-9]*" -exec mv -t "$kept" {} +
+    find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" -exec mv -t "$kept" {} +
     say "the binary logs until now are kept in $kept for 30 days"
 }
 

@@ -7,6 +7,7 @@
 |                 | crash recovery roll back commits (MDEV-33465)      |                                               |
 | 11.4            | logs expire only if a replica has read them        | slave_connections_needed_for_purge=0          |
 | 11.4            | clients verify the server's certificate            | turns that off within a pod                   |
+| 11.4            | each binary log has an index file, NAME.NUMBER.idx | reads only the files that end in a digit      |
 | 12.0            | read_only is OFF, ON, NO_LOCK or NO_LOCK_NO_ADMIN  | `is_read_only` and `IS_READ_ONLY`             |
 | 12.3            | RESET MASTER fails while somebody reads the log    | ends those connections first                  |
 """

@@ -567,6 +567,7 @@ def test_one_command_exports_all_that_only_the_old_primary_had_as_sql_that_loads
         old.kill()
     made.gone = {0}
     assert made.promote(1).failover == "db:0@2"
+    (old.data / "mysql-bin.000001.idx").touch()  # as since MariaDB 11.4
     written(made, 1, first=1000)
     prepare(old, replaced=made.record.replaced[0], export=(SCRIPTS / "export.sh").read_text())
     old.start()
@@ -590,3 +591,15 @@ def test_one_command_exports_all_that_only_the_old_primary_had_as_sql_that_loads
     with pytest.raises(AssertionError, match="Duplicate entry"):
         load(new, exported)
     assert new.sql("SELECT who FROM app.t WHERE id = 1") == [(7,)], "a newer row must not be overwritten"
+
+
+def test_a_replaced_primary_without_further_transactions_reports_none(databases):
+    made = started(databases, 2)
+    old = made.databases[0]
+    written(made, 0)
+    old.kill()
+    made.gone = {0}
+    made.promote(1)
+    prepare(old, replaced=made.record.replaced[0])
+    with donor(old) as address:
+        assert ledger_entry(sidecar(address), "replaced-2").count == 0
