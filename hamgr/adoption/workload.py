@@ -14,6 +14,7 @@ from hamgr.kube.objects import (
     LABEL_ROLE,
     LABEL_SERVES,
     POD,
+    ROLE_ACTIVE,
     SERVICE,
     STATEFUL_SET,
     Kind,
@@ -146,9 +147,10 @@ class Workload:
         spec = {"replicas": 0 if lent else 1, "template": {"spec": {"schedulingGates": gates or None}}}
         return Patch(self.kind, self.name, self.namespace, {"spec": spec})
 
-    def lend_service(self, service: Obj) -> Patch:
+    def lend_service(self, service: Obj, *, parked_too: bool = True) -> Patch:
         """Return the patch after which hamgr's label alone decides which pod gets clients."""
-        body: Obj = {"spec": {"selector": {LABEL_ROLE: None, LABEL_SERVES: "yes"}, _PUBLISH: True}}
+        selector = {LABEL_ROLE: None if parked_too else ROLE_ACTIVE, LABEL_SERVES: "yes" if parked_too else None}
+        body: Obj = {"spec": {"selector": selector, _PUBLISH: True}}
         if _HAD_PUBLISH not in annotations_of(service):
             had = bool(service["spec"].get(_PUBLISH)) and not _is_lent(service["spec"])
             body["metadata"] = {"annotations": {_HAD_PUBLISH: str(had).lower()}}

@@ -11,7 +11,7 @@ import click
 
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.resources import add_group, find_application, find_resources
-from hamgr.adoption.workload import AdoptionError, Workload
+from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, CheckResult, Diagnose, Diagnosis
 from hamgr.api.status import BLOCKS_FAILOVER, Finding
@@ -27,11 +27,13 @@ from hamgr.cli.release import Release
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
+from hamgr.doctor.lenders import MANAGERS_CHECK
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.objects import (
     name_of,
 )
 from hamgr.kube.workloads import is_adopted
+from hamgr.store.membership import MEMBERS, members_of
 from hamgr.store.store import Store
 
 _PARKING_S = 60.0
@@ -60,9 +62,17 @@ class Adoption:
         file = check_file(Change(self._after, f"the cluster file with {workload}"))
         self._parts = [part for part in find_resources(file, workload) if isinstance(part, Primitive)]
         named = {holdings_of(part).service for part in self._parts}
-        self._service_patches = [workload.lend_service(service) for service in services if name_of(service) in named]
-        self._patches = [workload.make_patch(lent=True), *self._service_patches]
+        self._services = [service for service in services if name_of(service) in named]
+        self._is_upgraded = False  # whether every hamgrd labels parked pods
         self._ids = {part.id for part in self._parts}
+
+    @property
+    def _service_patches(self) -> list[Patch]:
+        return [self._workload.lend_service(service, parked_too=self._is_upgraded) for service in self._services]
+
+    @property
+    def _patches(self) -> list[Patch]:
+        return [self._workload.make_patch(lent=True), *self._service_patches]
 
     def check(self) -> None:
         """Print the doctor's findings about this workload, and refuse if it could not fail over."""
@@ -71,6 +81,8 @@ class Adoption:
             return finding.resource in ("", *self._ids) and finding.code != "service-selector"  # that gets patched
 
         checks = ask_through(self._store, Diagnose(self._after), DIAGNOSIS_S).checks
+        versions = {member.version for member in members_of(self._store.read(MEMBERS)).values()}
+        self._is_upgraded = len(versions) == 1 and any(one.name == MANAGERS_CHECK for one in checks)  # came together
         diagnosis = Diagnosis(tuple(CheckResult(one.name, tuple(filter(matters, one.findings))) for one in checks))
         click.echo(f"{render_diagnosis(diagnosis)}\n", err=True)
         if not diagnosis.passed:

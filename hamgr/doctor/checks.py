@@ -16,7 +16,7 @@ from hamgr.cluster.pod_specs import claims_written, pod_spec
 from hamgr.cluster.tree import attributes_of, primitives
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
-from hamgr.doctor.lenders import check_budgets, check_managers
+from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
 from hamgr.fencer import obstacles
 from hamgr.fencer.levels import manual
 from hamgr.fencer.levels import volume as volume_level
@@ -199,7 +199,7 @@ CHECKS: tuple[Check[Facts], ...] = (
     Check("CSI drivers", check_drivers),
     Check("nodes and zones", check_zones, in_status=False),
     Check("CSI attacher", check_attachers),
-    Check("deployment tools", check_managers, in_status=False),
+    Check(MANAGERS_CHECK, check_managers, in_status=False),
     Check("disruption budgets", check_budgets, in_status=False),
     Check("Service selectors", check_selectors),
     Check("load balancers", check_load_balancers),
