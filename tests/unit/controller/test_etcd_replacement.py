@@ -100,3 +100,8 @@ def test_a_node_that_returns_gets_time_to_start_its_member(world):
     world.run(300)
     world.objects["n0"] = make_object("n0")
     assert world.run(59) == []
+
+
+def test_a_member_that_keeps_failing_on_a_healthy_node_gets_a_new_disk(world):
+    world.objects["etcd-0"] = make_object("etcd-0", False, "n3")
+    assert world.run(100) == REPLACEMENT
