@@ -89,9 +89,10 @@ def leaders(etcd_server: EtcdServer, api_server: Path, world: World, tmp_path: P
 
 
 @pytest.mark.timeout(3600)
-def test_sigkill_at_every_point_of_every_level(leaders: Leaders) -> None:
+@pytest.mark.parametrize("protected", [False, True], ids=["resources", "protected"])
+def test_sigkill_at_every_point_of_every_level(leaders: Leaders, protected: bool) -> None:
     began, total = time.monotonic(), 0
-    for name in SCENARIOS:
+    for name in (name for name, scenario in SCENARIOS.items() if scenario.protected == protected):
         points = leaders.life(name, None)
         tried = range(1, points + 1, EVERY)
         for at in tried:
