@@ -17,7 +17,7 @@ from hamgr.cib.durations import parse_ms
 from hamgr.cib.instances import number_of
 from hamgr.executor.metadata import Metadata, Parameter
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.removed_api import NUMBER_REPLACED, is_removed_call
+from hamgr.executor.removed_api import NUMBER_REPLACED, explain_removed_calls, is_removed_call
 from hamgr.executor.sets import NoRecord, Peer, SharedRecord
 
 if TYPE_CHECKING:
@@ -217,6 +217,10 @@ class Agent:
     """
 
     metadata: ClassVar[Metadata]
+
+    def __init_subclass__(cls, **kwargs: object) -> None:
+        super().__init_subclass__(**kwargs)
+        explain_removed_calls(cls)
 
     def start(self, ctx: ActionContext) -> ActionResult:
         """Bring the resource up on the node; OK only once it serves. Already up: OK."""

@@ -7,8 +7,12 @@ from __future__ import annotations
 
 import inspect
 import re
+from collections.abc import Callable
+from functools import wraps
+from traceback import walk_tb
 
 _OLD_CALL = re.compile(r"^[^#\n]*\b(?:ctx|context)\.number\(", re.MULTILINE)
+_NOT_CALLABLE = ("'NoneType' object is not callable", "'int' object is not callable")
 NUMBER_REPLACED = "ActionContext.number(name) is now ActionContext.integer(name)"
 
 
@@ -27,5 +31,26 @@ def find_removed_call(agent: type) -> str:
 
 def is_removed_call(error: TypeError) -> bool:
     """Whether an action raised this by making the old call in a place that `find_removed_call` does not search."""
-    frames = inspect.getinnerframes(error.__traceback__) if error.__traceback__ else []
-    return "not callable" in str(error) and any(".number(" in "".join(f.code_context or ()) for f in frames[-1:])
+    frames = [frame for frame, _ in walk_tb(error.__traceback__)]
+    return str(error) in _NOT_CALLABLE and any("number" in frame.f_code.co_names for frame in frames[-1:])
+
+
+def explain_removed_calls(agent: type) -> None:
+    """Have the old call name its replacement even if a method is called directly, as an agent's own tests do."""
+    if not agent.__module__.startswith(("hamgr.", "hamgr_agents.")):
+        for name, member in list(vars(agent).items()):
+            if inspect.isfunction(member) and not name.startswith("_"):
+                setattr(agent, name, _explain_errors(member))
+
+
+def _explain_errors(method: Callable[..., object]) -> Callable[..., object]:
+    @wraps(method)
+    def call(*args: object, **kwargs: object) -> object:
+        try:
+            return method(*args, **kwargs)
+        except TypeError as error:
+            if is_removed_call(error):
+                raise TypeError(NUMBER_REPLACED) from error
+            raise
+
+    return call

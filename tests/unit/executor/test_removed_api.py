@@ -33,3 +33,10 @@ def test_call_under_another_name_fails_with_the_replacement(tmp_path, monkeypatc
     agent = install(tmp_path, monkeypatch, name).get("old")
     with pytest.raises(TypeError, match=r"integer\(name\)"):
         agent.perform("monitor", ActionContext("db", "n1", instance=instance))
+
+
+def test_direct_call_of_an_agent_without_source_fails_with_the_replacement():
+    module = {"__name__": "old_agent"}
+    exec(SOURCE.format(name="ctx"), module)
+    with pytest.raises(TypeError, match=r"integer\(name\)"):
+        module["Old"]().monitor(ActionContext("db", "n1"))
