@@ -11,6 +11,7 @@ from functools import cached_property
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.pod_specs import Source, claims_used, pod_spec
+from hamgr.cluster.taints import explain_taints
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
@@ -112,6 +113,6 @@ class Facts(DaemonFacts):
             if node is None or not ready(node):
                 return "not Ready"
             reasons = (why_not_for_pod(spec, node), *(why_not_for_volume(pv, node) for pv in volumes))
-            return next(filter(None, reasons), "cordoned" if node["spec"].get("unschedulable") else "")
+            return next(filter(None, reasons), explain_taints(node, listed_in(spec, "tolerations")))
 
         return {node.name: judge(self.cache.get(NODE, node.name)) for node in self.cib.nodes}

@@ -57,6 +57,7 @@ def find_codes(facts):
         ({"pv": {"csi": None, "nfs": {"path": "/"}}}, ["volume-unusable", "volume-unfenceable"]),
         ({"pv": {"nodeAffinity": {"required": IN_ZONE}}}, ["no-second-node"]),
         ({"n2": {"unschedulable": True}}, ["no-second-node"]),
+        ({"n2": {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}}, ["no-second-node"]),
         ({"front": {"selector": {"app": "db"}}}, ["service-selector"]),
         ({"front": {"externalTrafficPolicy": "Local"}}, ["load-balancer-mode"]),
     ],
