@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-CONFIGURED = "the configuration has changed"  # why there is a transition
 WORKLOAD_DOWN, WORKLOAD_UP = "workload_down", "workload_up"  # codes that begin and end a protected workload's outage
 
 
@@ -24,6 +23,16 @@ class Event:
     node: str = ""
     resource: str = ""
     data: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def reason(self) -> str:
+        """The cause of a transition, or an agent's words on an operation. Versions up to 0.2 stored only the text."""
+        return str(self.data.get("reason", self.text.partition(": ")[2]))
+
+    @property
+    def is_reconfiguration(self) -> bool:
+        """Whether this transition follows a new cluster file. Versions up to 0.2 stored only the text."""
+        return bool(self.data.get("reconfigured", "the configuration has changed" in self.text))
 
     def to_value(self) -> dict[str, Any]:
         """As JSON's values, without what is empty."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from hamgr.api.events import CONFIGURED, WORKLOAD_DOWN, WORKLOAD_UP, Event
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.promotion_verdict import Numbered, judge_promotions
 from hamgr.api.status import CLIENTS, DISK, FenceStatus
@@ -181,7 +181,7 @@ def _is_ailing(event: Event) -> bool:
 
 def _is_order(event: Event) -> bool:
     """A cluster file that is applied is one, too."""
-    return event.code == "order" or (event.code == "transition" and CONFIGURED in event.text)
+    return event.code == "order" or (event.code == "transition" and event.is_reconfiguration)
 
 
 def _is_drill(event: Event) -> bool:
@@ -294,7 +294,7 @@ def _cause(story: _Story, first: _Noted) -> str:
     if orders := [noted for noted in story.of("order") if noted.at <= first.at]:
         return orders[-1].event.text
     for noted in story.of("transition"):
-        return noted.event.text.partition(": ")[2]
+        return noted.event.reason
     return story.fences[0].reason if story.fences else first.event.text
 
 
@@ -470,7 +470,7 @@ def _steps(story: _Story) -> Iterator[_Happened]:
             case "transition":
                 if decided:
                     what = ", ".join(dict.fromkeys(reversed(decided)))
-                    yield _Happened(at, "decided", f"{event.text.partition(': ')[2]}: {what}")
+                    yield _Happened(at, "decided", f"{event.reason}: {what}")
                 decided = []
             case "node":
                 yield from _node_steps(at, event)

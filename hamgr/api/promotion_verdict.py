@@ -45,7 +45,7 @@ def _judge(promotion: Event, readings: Sequence[Event]) -> tuple[_Loss, str]:
     if not promotion.data.get("has_all"):
         return _Loss.POSSIBLE, promotion.text + (f"; {missing}{export}" if count else "")
     if not failover:
-        return _Loss.EXCLUDED, promotion.text.partition(": ")[2]
+        return _Loss.EXCLUDED, promotion.reason
     if not found:
         return _Loss.UNCHECKED, (
             f"{new} has every write that a replica confirmed. A commit that was cancelled with KILL can have got OK "

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 import structlog
 
-from hamgr.api.events import CONFIGURED
 from hamgr.api.status import Finding
 from hamgr.cib.model import Footprint
 from hamgr.cluster.default_file import make_default_text
@@ -329,7 +328,7 @@ class LeaderSession:
     def _honor_releases(self) -> None:
         if self._given_back.have_marks_changed():
             self._configure(self._deps.store.read(CONFIG))
-            self._parts.transitions.reschedule(CONFIGURED)
+            self._parts.transitions.note_configuration()
         if self._background.stamping.done:
             self._given_back.save(self._background.kube, self._background.inquiries.submit)
 
@@ -477,7 +476,7 @@ class LeaderSession:
         snapshot = self._deps.store.read(CONFIG)
         if (entry := snapshot.entries.get(CONFIG)) is not None and entry.mod_revision != self._config_revision:
             self._configure(snapshot)
-            self._parts.transitions.reschedule(CONFIGURED)
+            self._parts.transitions.note_configuration()
             self._disk_care.note_configuration()
             self._reporter.expedite()
 

@@ -161,6 +161,7 @@ class Scheduling:
         elif self._transitions.is_checking:
             self._transitions.ask_again(why)  # the transition after the checks names its real cause
         else:
+            self._transitions.is_reconfigured = False
             log.debug("all_has_to_wait" if _is_something(plan.transition) else "nothing_to_do", why=why)
         return True
 
@@ -193,7 +194,7 @@ class Scheduling:
     def begin_alone(self, transition: Transition, action: GraphAction, why: str) -> TransitionRun:
         """A run of one action out of a transition; the scheduler is asked again after it."""
         run = self.run_of(alone(transition, action), why)
-        self._recorder.emit("transition", f"transition {run.number}: {why}", number=run.number)
+        self._recorder.emit("transition", f"transition {run.number}: {why}", number=run.number, reason=why)
         self._transitions.ask_again(f"an action was run manually: {action.key}")
         return run
 
@@ -240,7 +241,9 @@ class Scheduling:
             self._recorder.hold_back()
         number, self._decided = self._cluster_state.next_transition(), walked.summary
         self._probing = number if plan.awaits_probes else self._probing
-        self._recorder.emit("transition", f"transition {number}: {why}", number=number)
+        reconfigured, self._transitions.is_reconfigured = self._transitions.is_reconfigured, False
+        text = f"transition {number}: {why}"
+        self._recorder.emit("transition", text, number=number, reason=why, reconfigured=reconfigured)
         for line in walked.summary:
             told = facts(line, plan.cib)
             self._recorder.emit("decision", describe(line), resource=line.resource, node=line.node or line.dest, **told)

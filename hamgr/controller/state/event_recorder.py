@@ -44,6 +44,8 @@ class EventRecorder:
     ) -> None:
         """Tell one thing: a code with its data for programs, a sentence for people."""
         at = datetime.fromtimestamp(self._now(), UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        if "reason" in data:
+            data["reason"] = READ.masked(data["reason"])
         event = Event(at, code, READ.masked(text), level, node, resource, data)
         if self._held is not None and _is_routine(event):
             self._held = None if code == "transition_ended" else [*self._held, event]
@@ -87,6 +89,7 @@ class EventRecorder:
                 agent=op.agent,
                 rc=int(result.rc),
                 took_ms=result.exec_ms,
+                **_given(reason=result.reason if op.task == "promote" else ""),
                 **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
                 **_given(before_at=round(result.before_at, 3), has_all=result.has_all, purpose=purpose),
                 **_given(failover=result.failover),

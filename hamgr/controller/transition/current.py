@@ -18,6 +18,7 @@ class Transitions:
         self.plan: Plan | None = None  # the newest
         self.is_checking = False  # that plan waits for the result of a `check-start`
         self.changes = 0  # how often something happened that the scheduler had to see
+        self.is_reconfigured = False  # no plan has acted on the new cluster file yet
         self._reasons: list[str] = ["a new leader"]
 
     @property
@@ -88,6 +89,10 @@ class Transitions:
         self.changes += 1
         if self.run is not None:
             self.run.graph.abort(why)
+
+    def note_configuration(self) -> None:
+        self.is_reconfigured = True
+        self.reschedule("the configuration has changed")
 
     def ask_again(self, why: str) -> None:
         """Ask the scheduler once the transition under way has ended by itself."""

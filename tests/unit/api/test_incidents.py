@@ -527,3 +527,10 @@ def test_a_replication_proof_answers_for_the_data_while_the_fence_runs():
     promoted(log, 14, "db:1", "n2", "why", has_all=True)
     (one,) = incidents(log.events, [fence(11, "pending")])
     assert (one.over, one.data) == (False, "No acknowledged write was lost: why.")
+
+
+def test_the_cause_of_a_transition_does_not_depend_on_its_text():
+    stored_by_0_2 = Event("", "transition", "transition 3: the configuration has changed")
+    reworded = Event("", "transition", "Plan 3 begins", data={"reason": stored_by_0_2.reason, "reconfigured": True})
+    for event in (stored_by_0_2, reworded):
+        assert (event.reason, event.is_reconfiguration) == ("the configuration has changed", True)
