@@ -132,8 +132,11 @@ class Cluster:
         return self._homes.of((known, recorded), together)
 
     def _recorded_on(self, node: str) -> tuple[Homes, frozenset[str]]:
-        """Where what is on record of a node was started, and all resources that are on record of it."""
-        entries = self._state.state(node).resources
+        """Where what is on record of a node was started, and all resources that are on record of it.
+
+        Fence devices have no pods. With a home, a cluster that never had a file would look as if it had lost one.
+        """
+        entries = [entry for entry in self._state.state(node).resources if entry.agent.standard != "stonith"]
         return self._started[node].of(
             (entries,), lambda: (started_in(entries), frozenset(base_of(e.id) for e in entries))
         )
