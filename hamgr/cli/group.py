@@ -116,7 +116,7 @@ def _sandbox() -> click.Command:
 def hamgr(ctx: click.Context, config: Path | None) -> None:
     """Keep single-instance applications running on Kubernetes, one writer at a time.
 
-    Start with `hamgr doctor`, then `hamgr adopt deployment/NAME` and `hamgr status`.
+    Start with `hamgr doctor`, then `hamgr protect deployment/NAME` and `hamgr status`.
 
     Exit codes: 0 done, 1 failed, 64 wrong usage, 66 file missing, 68 no such node, 69 unreachable or refused,
     77 not permitted, 78 wrong configuration, 105 no such object, 124 no answer in time.

@@ -28,8 +28,8 @@ _ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release")
 _COUNTING = ("events", "fence")  # their own -n takes a number
 _HELP = """\
 Options of the plugin, allowed anywhere: --context, --kubeconfig, --cluster (if there are several) and --hamgr-namespace
-(default: hamgr-system). -n/--namespace means the workload's namespace for adopt and release, and otherwise hamgr's.
-For events and fence history, -n NUMBER is the number of entries.
+(default: hamgr-system). -n/--namespace means the workload's namespace for protect, unprotect, adopt and release, and
+otherwise hamgr's. For events and fence history, -n NUMBER is the number of entries.
 """
 
 

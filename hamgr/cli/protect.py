@@ -53,6 +53,8 @@ def _read_object(kube: Kube, reference: str, namespace: str) -> tuple[Kind, Obj,
         given, kind, name = parse_reference(reference)
     except ValueError as error:
         raise CommandError(str(error), Exit.USAGE) from None
+    if given and namespace not in ("", given):
+        raise CommandError(f"{reference} names namespace {given}, but -n names {namespace}", Exit.USAGE)
     namespace = given or namespace or find_namespace(kube.config)
     try:
         return kind, kube.get(kind.path(name, namespace)), format_id(namespace, kind, name)

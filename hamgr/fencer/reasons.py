@@ -23,7 +23,10 @@ _TEXTS = {
     "no-room": "no other node seems to fit ({why}), so it is fenced only when {node} is NotReady",
     "node-returned": "the kubelet of {node} works, so the pod can stay",
     "pod-finalizer": "pod {pod} has the finalizer {finalizer}, which would keep its disk on the dead node",
-    "shared-claim": "pod {pod} uses the same claim and is not protected. Stop that pod, or protect the claim",
+    "shared-claim": (
+        "pod {pod} uses the same claim and is not protected. Delete that pod (with --force if its node is dead), or "
+        "protect the claim unless the pod is a Job's"
+    ),
     # why a level cannot prove anything here; each level has some of its own
     "volume-unprovable": (
         "volume {volume} of pod {pod} is not a CSI volume ({kind}), and hamgr cannot tell when a node can no longer "

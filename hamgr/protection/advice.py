@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
-from hamgr.protection.workloads import WORDS, Workload
+from hamgr.protection.workloads import WORDS, Workload, find_parent
 
 _LONG_DELAY_S = 10
 _SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe|centos/mariadb(?![\w-])")
@@ -21,18 +21,25 @@ _STOP_SERVER = (
 
 
 def advise(workload: Workload) -> Iterator[Finding]:
+    """For a claim, the patch applies to the workload of the pod that uses it."""
+    parent = (
+        (workload.kind, name_of(workload.obj)) if workload.template else next(map(find_parent, workload.pods), None)
+    )
     for code, problem, spec in _find_problems(workload):
         patch = shlex.quote(json.dumps({"spec": spec}, separators=(",", ":")))
-        command = f"kubectl -n {workload.namespace} patch {WORDS[workload.kind]} {name_of(workload.obj)} -p {patch}"
-        cost = "which restarts the pod" if "template" in spec else "which restarts nothing"
-        yield Finding(code, f"{workload.id} {problem}. Apply this patch, {cost}: `{command}`", resource=workload.id)
+        remedy = f"Have its operator make this change: {patch}"
+        if parent:
+            command = f"kubectl -n {workload.namespace} patch {WORDS[parent[0]]} {parent[1]} -p {patch}"
+            remedy = f"Apply this patch, which restarts {'the pod' if 'template' in spec else 'nothing'}: `{command}`"
+        yield Finding(code, f"{workload.id} {problem}. {remedy}", resource=workload.id)
 
 
 def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     if workload.kind is DEPLOYMENT and (workload.obj["spec"].get("strategy") or {}).get("type") != "Recreate":
         problem = "uses RollingUpdate on one disk, so an upgrade can hang, or run two servers on the same files"
         yield "rolling-update", problem, {"strategy": {"type": "Recreate", "rollingUpdate": None}}
-    for container in listed_in(workload.template.get("spec") or {}, "containers"):
+    template = workload.template or (workload.pods[0] if workload.pods else {})
+    for container in listed_in(template.get("spec") or {}, "containers"):
         for code, problem, change in _check_container(container):
             yield code, problem, {"template": {"spec": {"containers": [{"name": container["name"], **change}]}}}
 

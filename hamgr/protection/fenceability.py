@@ -133,8 +133,9 @@ class Fenceability:
     def _find_unprovable(self, placement: Placement) -> Iterator[str]:
         """Yield the reasons for which a detach would not prove that the old pod has stopped writing."""
         pods = placement.pods
-        for pod in pods:
-            yield from map(str, obstacles.beside_claims(volumes_as_used(pod["spec"]), name_of(pod)))
+        specs = {name_of(pod): pod["spec"] for pod in pods}
+        for name, spec in (specs or {"template": placement.workloads[0].template.get("spec") or {}}).items():
+            yield from map(str, obstacles.beside_claims(volumes_as_used(spec), name))
         for claim, pv in placement.find_volumes(self.cache).items():
             yield from map(str, obstacles.of_claim(pv, claim, next(map(name_of, pods), "-"), read_only=False))
             if not csi_source(pv):

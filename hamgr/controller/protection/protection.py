@@ -101,6 +101,8 @@ class Protection:
                 return f"pod {name_of(pod)} on {node_of(pod)} is not ready"
             said = (each.get("message") for each in listed_in(pod.get("status") or {}, "conditions"))
             return ": ".join([f"pod {name_of(pod)} is not scheduled yet", *filter(None, said)])
+        if not workload.template:
+            return f"no pod uses the claim. If that is intended, run `hamgr unprotect {workload.id}`"
         return "Kubernetes has not created its next pod yet"
 
     def _report_taints(self) -> Iterator[Finding]:

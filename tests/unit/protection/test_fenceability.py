@@ -161,3 +161,17 @@ def test_references_are_read_as_kubectl_writes_them():
     for wrong in ("db", "pod/db", "pvc/", "pvc/../db"):
         with pytest.raises(ValueError, match="is not a workload"):
             parse_reference(wrong)
+
+
+def test_a_claim_gets_the_advice_for_its_pod(world):
+    world.pod["spec"]["containers"][0]["command"] = ["mysqld_safe"]
+    assert ["patch deployment db" in each.text for each in advise(world.collect(PVC))] == [True]
+    world.owner.update(kind="Cluster")
+    assert ["its operator" in each.text for each in advise(world.collect(PVC))] == [True]
+
+
+def test_the_template_is_checked_while_there_is_no_pod(world):
+    world.objects[POD].clear()
+    assert world.list_obstacles() == world.list_obstacles(PVC) == ""
+    world.template["volumes"].append({"name": "files", "nfs": {"path": "/"}})
+    assert "(nfs)" in world.list_obstacles()
