@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
+from hamgr.adoption.served_images import SERVED_IMAGES, sketch_last_writer
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.status import some_of
 from hamgr.kube.downgrades import explain_hold, find_downgrades
@@ -122,7 +123,8 @@ class Handover:
 
     def require_working_template(self) -> None:
         """Kubernetes would start the current template even if hamgr has rolled it back or holds it."""
-        for pod in filter(is_ready, self.list_hamgr_pods()):
+        pods = self.list_hamgr_pods()
+        for pod in list(filter(is_ready, pods)) or [*pods, *map(sketch_last_writer, self.read_claims())]:
             older = find_downgrades(pod, self.workload.template_with_claims)
             if why := explain_hold(self.workload.obj | {"kind": self.workload.kind.name}, older):
                 raise AdoptionError(f"cannot release {self.workload}: {why}")
@@ -193,6 +195,9 @@ class Handover:
             return next((f"hamgr to remove its finalizer from claim {name_of(claim)}" for claim in kept), "")
 
         self.wait(find_finalizer)
+        for patch in self._make_claim_patches(SERVED_IMAGES, None):
+            with suppress(Forbidden, NotFound):  # a record that stays only makes a later release stricter
+                patch.apply(self.kube)
 
     def wait(self, find_pending: Callable[[], str]) -> None:
         """Poll until nothing is pending, and report each new answer."""
@@ -224,11 +229,16 @@ class Handover:
 
     def mark_claims(self, *, given_back: bool) -> None:
         """Set or remove the annotation that makes any leader drop the workload without stopping anything."""
-        value = str(self.workload) if given_back else None
-        for claim in self.read_claims():
-            if annotations_of(claim).get(ANNOTATION_GIVEN_BACK) != value:
-                body = {"metadata": {"annotations": {ANNOTATION_GIVEN_BACK: value}}}
-                self.kube.patch_merge(PVC.path(name_of(claim), namespace_of(claim)), body)
+        for patch in self.make_mark_patches(given_back=given_back):
+            patch.apply(self.kube)
+
+    def make_mark_patches(self, *, given_back: bool) -> list[Patch]:
+        return self._make_claim_patches(ANNOTATION_GIVEN_BACK, str(self.workload) if given_back else None)
+
+    def _make_claim_patches(self, annotation: str, value: str | None) -> list[Patch]:
+        body = {"metadata": {"annotations": {annotation: value}}}
+        differing = (claim for claim in self.read_claims() if annotations_of(claim).get(annotation) != value)
+        return [Patch(PVC, name_of(claim), namespace_of(claim), body) for claim in differing]
 
     def check_release(self, patches: Iterable[Patch], *more: Right) -> None:
         """Refuse if the caller lacks a right, or Kubernetes could not start the workload's pod."""

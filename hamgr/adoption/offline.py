@@ -11,6 +11,7 @@ from contextlib import suppress
 
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.resources import make_resource_id
+from hamgr.adoption.shared_claims import is_bystander, require_sole_writer
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -73,7 +74,7 @@ def find_lent_workloads(kube: Kube, namespace: str, cluster: str) -> Iterator[Wo
         for workload in (Workload(kind, obj) for obj in kube.list(kind.collection(namespace)).items):
             kept_by = {keepers.get((workload.namespace, claim)) for claim in workload.claims} - {None}
             is_lent = is_adopted(workload.obj) or (kept_by and workload.spec.get("replicas") == 0)
-            if is_lent and (not cluster or kept_by <= {cluster}):
+            if is_lent and (not cluster or kept_by <= {cluster}) and not is_bystander(kube, workload):
                 yield workload
 
 
@@ -115,6 +116,7 @@ class OfflineRelease:
         for other in () if workload.exists else find_lent_workloads(self._kube, workload.namespace, ""):
             if set(other.claims) & set(workload.claims):
                 raise AdoptionError(f"{workload} does not exist: did you mean {other}?")
+        require_sole_writer(self._kube, workload)
         self._handover.check_release(self.patches, Right("patch", "persistentvolumeclaims", "", workload.namespace))
 
     def run(self) -> None:

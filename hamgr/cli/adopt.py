@@ -72,7 +72,8 @@ class Adoption:
 
     @property
     def _patches(self) -> list[Patch]:
-        return [self._workload.make_patch(lent=True), *self._service_patches]
+        unmark = self._handover.make_mark_patches(given_back=False)
+        return [self._workload.make_patch(lent=True), *self._service_patches, *unmark]
 
     def check(self) -> None:
         """Print the doctor's findings about this workload, and refuse if it could not fail over."""
@@ -199,7 +200,7 @@ def _report(line: str) -> None:
 def adopt(
     ctx: click.Context, /, *, workload: str, agent: str, namespace: str, yes: bool, dry_run: bool, timeout: float
 ) -> int:
-    """Protect a Deployment or StatefulSet of one replica, such as deployment/mariadb. It restarts once."""
+    """Let hamgr run a Deployment or StatefulSet of one replica, such as deployment/mariadb. It restarts once."""
     with connect(target(ctx)) as (store, kube):
         found = Workload.read(kube, workload, namespace or find_namespace(kube.config))
         adoption = Adoption(store, Handover(kube, found, _report, timeout), agent or "")

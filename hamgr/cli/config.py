@@ -190,14 +190,14 @@ def rollback(ctx: click.Context, /, number: int, **how: Any) -> int:
 @click.pass_context
 def restore(ctx: click.Context, /, only_print: bool, **how: Any) -> int:
     """Apply the copy of the cluster file that is kept in Kubernetes, after etcd has lost its data."""
-    from hamgr.cli.config_copy import fetch_lost_copy
+    from hamgr.cli.config_copy import fetch_lost_copy, restore_copy
 
     with closing(open_store(target(ctx))) as store:
         copy = fetch_lost_copy(target(ctx), store)
         if only_print:
             click.echo(copy.text, nl=False)
             return Exit.OK
-        return put_in_force(store, Change(copy.text, f"the copy of revision {copy.number} from {copy.at}"), **how)
+        return restore_copy(store, copy, **how)
 
 
 @click.command(name="set")

@@ -12,6 +12,7 @@ import click
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.offline import OfflineRelease, find_lent_workloads, list_running, sketch_from_pods
 from hamgr.adoption.resources import find_application, find_resources, list_claims_in_file
+from hamgr.adoption.shared_claims import require_sole_writer
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.requests import AskRest, Diagnose
@@ -75,6 +76,7 @@ class Release:
         handover, workload = self._handover, self._handover.workload
         handover.check_release(self.patches)
         if not self.ids:
+            require_sole_writer(handover.kube, workload)
             return
         require_ours(self._store)
         diagnosis = ask_through(self._store, Diagnose(), handover.timeout_s)
@@ -113,10 +115,10 @@ class Release:
         return ""
 
 
-def _list_lenders(store: Store, kube: Kube) -> list[Source]:
-    """Raises AdoptionError if a resource has no workload to go back to."""
+def _list_lenders(store: Store, kube: Kube, namespace: str) -> list[Source]:
+    """An empty namespace means all; that raises AdoptionError if a resource has no workload to go back to."""
     applications = [one for one in primitives(read_configuration(store)[2].to_cib()) if holdings_of(one).has_pod]
-    if bare := [one.id for one in applications if source_of(one) is None]:
+    if not namespace and (bare := [one.id for one in applications if source_of(one) is None]):
         raise AdoptionError(
             f"cannot release {some_of(bare)}: there is no Deployment or StatefulSet to take over. Remove that from "
             "the cluster file first"
@@ -130,10 +132,10 @@ def _list_lenders(store: Store, kube: Kube) -> list[Source]:
     with suppress(Forbidden):  # etcd may have lost its records of others
         sources |= {
             (one.namespace, str(one))
-            for one in find_lent_workloads(kube, "", store.config.cluster)
+            for one in find_lent_workloads(kube, namespace, store.config.cluster)
             if is_adopted(one.obj)
         }
-    return sorted(sources)
+    return sorted(source for source in sources if namespace in ("", source[0]))
 
 
 @contextmanager
@@ -231,7 +233,7 @@ def _require_nothing_left(kube: Kube, namespace: str, cluster: str) -> None:
 
 @click.command()
 @click.argument("workload", required=False, metavar="[KIND/NAME]")
-@click.option("--all", "everything", is_flag=True, help="Release every workload, as before uninstalling hamgr.")
+@click.option("--all", "everything", is_flag=True, help="Release every workload, or with -n those of one namespace.")
 @click.option("--offline", is_flag=True, help="Use only Kubernetes.  [default: when hamgr has no reachable leader]")
 @handover_options
 @click.pass_context
@@ -256,8 +258,10 @@ def release(
             workloads = list(find_lent_workloads(kube, namespace, find_cluster_name(where)))
         else:
             named = [(namespace or find_namespace(kube.config), workload)]
-            sources = _list_lenders(store, kube) if everything and store else named
+            sources = _list_lenders(store, kube, namespace) if everything and store else named
             workloads = [_read_workload(store, kube, *source) for source in sources]
+        if namespace and not workloads:
+            raise AdoptionError(f"namespace {namespace} has no workload to release: omit -n to release all namespaces")
         handovers = [Handover(kube, one, click.echo, timeout) for one in workloads]
         for handover in handovers:
             if not _is_managed(planned := _plan(store, handover), handover):
@@ -273,6 +277,6 @@ def release(
             confirm(f"{verb} {some_of(list(map(str, workloads)))} without hamgr's protection?", yes)
         for handover in handovers:
             _run(store, handover)
-        if everything and store is None:
-            _require_nothing_left(kube, namespace, find_cluster_name(where))
+        if everything and (store is None or namespace):
+            _require_nothing_left(kube, namespace, store.config.cluster if store else find_cluster_name(where))
     return Exit.OK

@@ -10,6 +10,7 @@ from dataclasses import replace
 from hamgr.controller.chore import Chore
 from hamgr.controller.configuration.config_map import ConfigMapSource
 from hamgr.controller.configuration.copier import Copier
+from hamgr.controller.configuration.image_recorder import ImageRecorder
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.fencing.cleanup import FenceCleanup
@@ -63,6 +64,7 @@ class Background:
         self.copier = Copier(self.kube, settings.namespace, deps.store)
         self.attachers = AttacherReplacement(self.kube)
         self.chores: list[Chore] = [self.copier, self.attachers, EtcdWatch(deps.store.config, self.kube, deps.cache)]
+        self.chores.append(ImageRecorder(self.kube, deps.cache, cluster, self.workloads.known))
         self._source: ConfigMapSource | None = None
         if settings.config_map and self.kube is not None:
             place, events = settings.config_map, self.kube_events

@@ -56,7 +56,7 @@ def test_management_is_restored_without_a_restart_after_etcd_has_lost_everything
         live.wait(lambda: list_unrecorded(live) == ["kv", "shop"])
         assert "Expected downtime: none" in shop.run("adopt", shop.name, "--yes")
         live.wait(lambda: list_unrecorded(live) == ["kv"])
-        shop.run("config", "restore", "--wait")
+        shop.run("config", "restore", "--yes", "--wait")
         live.await_whole()
     assert (list_serving(shop), live.identity(), shop.read_state()) == before
 
