@@ -256,6 +256,10 @@ class Connection:
             if not self._closed and self._is_present(client):
                 self._idle.append(client)
 
+    @property
+    def is_closed(self) -> bool:
+        return self._closed
+
     def _is_present(self, client: Any) -> bool:
         return all(endpoint in self._endpoints for endpoint in client.endpoints.values())
 

@@ -114,6 +114,8 @@ class Watch:
         end = self._connection.watch(self._member, config.prefix + self.prefix, self._revision + 1, inbox.put)
         try:
             if _next(inbox, config.attempt_timeout_s) is None:
+                if self._connection.is_closed:  # a stream that is cancelled before it starts sends nothing
+                    raise StoreClosed()
                 raise StoreError(f"no member of etcd has begun the watch within {config.attempt_timeout_s:g} s")
             self._inbox = inbox
             heard_at = time.monotonic()
