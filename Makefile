@@ -38,13 +38,13 @@ setup-tests:
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
-test: setup-tests lint ## lint, types, layers, tests (under 20 minutes on two cores)
+test: setup-tests lint ## lint, types, layers, tests
 	failed=0; \
 	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
 	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || failed=$$?; \
 	exit $$failed
 
-test-real: setup-real ## about ten minutes of tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
+test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/real: with the long ones; tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
 test-long: setup-local-examples ## the tests that make test leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons

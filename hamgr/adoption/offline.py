@@ -86,6 +86,13 @@ def sketch_from_pods(kube: Kube, gone: Workload, resource: str = "") -> Workload
     return Workload.sketch(str(gone), gone.namespace, claims, next(map(labels_of, pods), None))
 
 
+def refuse_mistaken_name(kube: Kube, workload: Workload) -> None:
+    """Raises AdoptionError if a workload that seems deleted has the claim of one that hamgr runs."""
+    for other in () if workload.exists else find_lent_workloads(kube, workload.namespace, ""):
+        if set(other.claims) & set(workload.claims):
+            raise AdoptionError(f"{workload} does not exist: did you mean {other}?")
+
+
 class OfflineRelease:
     """All methods raise AdoptionError and KubeError."""
 
@@ -113,9 +120,7 @@ class OfflineRelease:
                 raise AdoptionError(f"{refusal} belongs to a replicated set, which Kubernetes alone cannot run")
             if ANNOTATION_LENT not in annotations_of(pod):
                 raise AdoptionError(f"{refusal} uses its claim, but has its template from the cluster file")
-        for other in () if workload.exists else find_lent_workloads(self._kube, workload.namespace, ""):
-            if set(other.claims) & set(workload.claims):
-                raise AdoptionError(f"{workload} does not exist: did you mean {other}?")
+        refuse_mistaken_name(self._kube, workload)
         require_sole_writer(self._kube, workload)
         self._handover.check_release(self.patches, Right("patch", "persistentvolumeclaims", "", workload.namespace))
 

@@ -20,6 +20,7 @@ from hamgr.kube.objects import SECRET
 from hamgr.store.revisions import Revision, current, history
 from hamgr.store.store import Store
 
+_SIGNS_OF_LOSS = ("unrecorded-instance", "borrowed-label")
 _NO_OVERRIDES = (
     "The copy has no overrides: a database that was moved, banned or drained may restart on another node, and a "
     "disabled or unmanaged one starts. To prevent that, add `maintenance-mode: true` to the `options` of the file "
@@ -31,7 +32,7 @@ def restore_copy(store: Store, copy: Revision, *, yes: bool, **how: Any) -> int:
     """Always asks, because the scheduler cannot preview unrecorded pods. Raises CommandError, click's Abort."""
     change, before = Change(copy.text, f"the copy of revision {copy.number} from {copy.at}"), current(store)
     if before is None or before.text != copy.text:
-        if before and not any(one.code == "unrecorded-instance" for one in last_status(store).findings):
+        if before and not any(one.code in _SIGNS_OF_LOSS for one in last_status(store).findings):
             raise CommandError(
                 f"etcd has a cluster file and the status shows no unrecorded pod, so {change.name} may be outdated. "
                 "Nothing was applied. To use it, review `hamgr config restore --print` and apply that file"
@@ -55,6 +56,6 @@ def fetch_lost_copy(where: Target, store: Store) -> Revision:
         return copy
     text = (
         f"Secret {namespace}/{SECRET_NAME} has no cluster file of {cluster}. Apply your own copy, or run `hamgr adopt` "
-        "for each workload; neither restarts a running database"
+        "for each workload that was adopted; neither restarts a pod that hamgr has started"
     )
     raise CommandError(text, Exit.NO_OBJECT)

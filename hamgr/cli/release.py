@@ -10,7 +10,13 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 import click
 
 from hamgr.adoption.handover import Handover
-from hamgr.adoption.offline import OfflineRelease, find_lent_workloads, list_running, sketch_from_pods
+from hamgr.adoption.offline import (
+    OfflineRelease,
+    find_lent_workloads,
+    list_running,
+    refuse_mistaken_name,
+    sketch_from_pods,
+)
 from hamgr.adoption.resources import find_application, find_resources, list_claims_in_file
 from hamgr.adoption.shared_claims import require_sole_writer
 from hamgr.adoption.workload import AdoptionError, Workload
@@ -76,6 +82,7 @@ class Release:
         handover, workload = self._handover, self._handover.workload
         handover.check_release(self.patches)
         if not self.ids:
+            refuse_mistaken_name(handover.kube, workload)
             require_sole_writer(handover.kube, workload)
             return
         require_ours(self._store)

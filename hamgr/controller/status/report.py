@@ -363,9 +363,8 @@ class Reporter:
                 )
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)
         elif idle:
-            yield Finding(
-                "no-configuration", "no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`"
-            )
+            text = "no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`"
+            yield Finding("no-configuration", f"{text}. If etcd has lost its data, run `hamgr config restore`")
         for astray in self._auditor.findings:
             severity = CRITICAL if astray.critical else WARNING
             yield Finding(str(astray.kind), astray.text, severity, astray.resource, astray.node)

@@ -13,7 +13,7 @@ from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import Finding
 from hamgr.cli import adopt, config, config_copy, release
 from hamgr.controller.configuration.image_recorder import ImageRecorder
-from hamgr.kube.objects import DEPLOYMENT, POD, PVC, lent_template
+from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET, lent_template
 from hamgr.store.revisions import Revision
 
 
@@ -133,6 +133,7 @@ def test_the_patches_for_git_remove_the_mark_of_a_release(kube, store):
         (False, "unrecorded-instance", [], "Pass --yes"),
         (False, "unrecorded-instance", ["--yes"], ""),
         (True, "unrecorded-instance", ["--yes"], ""),
+        (True, "borrowed-label", ["--yes"], ""),
         (True, "node-offline", ["--yes"], "may be outdated"),
     ],
 )
@@ -147,3 +148,11 @@ def test_restore_asks_and_refuses_an_outdated_copy(monkeypatch, has_file, findin
     result = CliRunner().invoke(config.restore, options)
     assert refusal in f"{result.output}{result.exception}"
     assert apply.called == (not refusal)
+
+
+def test_a_wrong_kind_is_refused_with_and_without_a_leader(kube, store):
+    sketch = add_workload(kube, "db").workload.obj
+    mistaken = Handover(kube, Workload(STATEFUL_SET, sketch, exists=False), print, 1)
+    for planned in (OfflineRelease(mistaken), release.Release(store, mistaken)):
+        with pytest.raises(AdoptionError, match="did you mean deployment/db"):
+            planned.check()
