@@ -12,8 +12,8 @@ from hamgr_sandbox.campaign.bugs import Bug, Change, copy_with
 from hamgr_sandbox.classic.audit import LOST_WRITE, TWO_ADDRESSES, TWO_MOUNTS
 
 _HERE = Path("build/bugs-classic")
-_RUN = "reply = self._run(call, launcher, program)"
-_SKIP_STOP = 'reply = Reply(0) if (call.task, call.instance) == ("stop", "vip") else self._run(call, launcher, program)'
+_RUN = "self._run(replace(call, task=task), launcher, program)"
+_SKIP_STOP = f'Reply(0) if (call.task, call.instance) == ("stop", "vip") else {_RUN}'
 _FIND = "self.catalog.find_program(call.agent"
 
 BUGS = {
