@@ -34,6 +34,11 @@ class Event:
         """Whether this transition follows a new cluster file. Versions up to 0.2 stored only the text."""
         return bool(self.data.get("reconfigured", "the configuration has changed" in self.text))
 
+    @property
+    def legacy_ended_sessions(self) -> str:
+        """The sessions that a demotion ended under a leader of version 0.2, which stored only the text."""
+        return self.text.partition("ended sessions: ")[2]
+
     def to_value(self) -> dict[str, Any]:
         """As JSON's values, without what is empty."""
         raw = {name: getattr(self, name) for name in ("at", "code", "text", "level", "node", "resource")}

@@ -18,6 +18,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
 from hamgr.cli.leader_client import ask_through
 from hamgr.cli.output import TEXT
+from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.sets import ENDED_SESSIONS, is_in_step
 from hamgr.store.eventlog import read_events
 from hamgr.store.store import Store
@@ -81,7 +82,13 @@ def ended_sessions(store: Store, order: Switched, since: float) -> str:
     events = (
         event for _, event in _events(store, since) if (event.code, event.resource) == ("operation", order.before)
     )
-    return ", ".join(filter(None, (event.text.partition(ENDED_SESSIONS)[2] for event in events)))
+    return ", ".join(filter(None, map(_list_ended_sessions, events)))
+
+
+def _list_ended_sessions(event: Event) -> str:
+    if "ended_sessions" in event.data:
+        return str(EndedSessions.from_json(event.data["ended_sessions"]))
+    return event.legacy_ended_sessions
 
 
 def new_trouble(before: StatusDoc, now: StatusDoc, order: Switched) -> str:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from hamgr.cib.booleans import FALSE, TRUE, is_true
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.instances import number_of
+from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.metadata import Metadata, Parameter
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.removed_api import NUMBER_REPLACED, explain_removed_calls, is_removed_call
@@ -45,6 +46,7 @@ class ActionResult:
     ``not_its_own``: of a monitor that fails: the disk or the kubelet is at fault, not the application.
     ``failover``: of a promotion that could not ask the old primary: `old_primary.name_failover`. Then ``has_all`` is
     confirmed only when an `OldPrimary` of that name reports no transactions.
+    ``ended_sessions``: of a demotion: the clients that it disconnected, which `hamgr switchover` prints.
     """
 
     rc: Ocf
@@ -56,6 +58,7 @@ class ActionResult:
     has_all: bool = False
     not_its_own: bool = False
     failover: str = ""
+    ended_sessions: EndedSessions | None = None
 
 
 CHECK_START = "check-start"  # the action that is asked before a voluntary stop

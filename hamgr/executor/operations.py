@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.ocf import ExecStatus, Ocf
 
 
@@ -65,3 +66,4 @@ class OpResult:
     has_all: bool = False  # the same
     not_its_own: bool = False  # the same
     failover: str = ""  # the same
+    ended_sessions: EndedSessions | None = None  # the same

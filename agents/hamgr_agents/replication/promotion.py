@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.old_primary import name_failover
 from hamgr.executor.sets import ENDED_SESSIONS
 from hamgr_agents.replication.accounts import keep_replica_account
@@ -58,7 +59,6 @@ _SLICE_S = 0.5
 _ALONE_S = 2.0  # for which a replica that lags is the only way back that is tried
 _TURN_S = 5.0
 _PAUSE_S = 0.02
-_NAMED_SESSIONS = 20
 _OLDER = "the set's record in etcd is older than the servers' data"
 _UNRELATED = "its transaction history differs from the master's"
 _UNSEEN = "its data has not been compared with the master's"
@@ -611,11 +611,13 @@ def why_not_promotable(seen: Seen, record: SetRecord, number: int) -> str:
     return seen.why_no_copy(had_filter=number in record.incomplete)
 
 
-def demote(group: Group, until: float, *, handover_s: float | None, stops: bool = False) -> str:
+def demote(
+    group: Group, until: float, *, handover_s: float | None, stops: bool = False, ended: dict[int, str] | None = None
+) -> str:
     """Take no writes any more, and have no client left. handover_s: of a switchover, how long the whole may take.
 
     stops: whether the server is stopped before somebody is promoted, who cannot ask it then for what is missing. So it
-    hands that on first: what only it had would keep it out of the set afterwards.
+    hands that on first: what only it had would keep it out of the set afterwards. ended: as in `end_clients`.
 
     Returns which sessions it has ended. Raises Refused when it takes writes as before, and what sessions raise.
     """
@@ -629,7 +631,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
         if handover_s is not None:  # on record first: once it is closed, writes would wait for that as well
             until = min(until, time.monotonic() + handover_s)
             _hand_over(group, Handover(group.me, str(seen.written), time.time() + handover_s))
-        ended: dict[int, str] = {}
+        ended = {} if ended is None else ended
         try:
             last = close_for_writes(session, until, ended)
         except NotYet as error:
@@ -649,9 +651,7 @@ def demote(group: Group, until: float, *, handover_s: float | None, stops: bool 
 
 
 def _describe_ended(sessions: Mapping[int, str]) -> str:
-    named = [f"{number} ({who})" for number, who in sessions.items()]
-    more = f" and {len(named) - _NAMED_SESSIONS} more" if len(named) > _NAMED_SESSIONS else ""
-    return f"{ENDED_SESSIONS}{', '.join(named[:_NAMED_SESSIONS])}{more}" if named else ""
+    return f"{ENDED_SESSIONS}{EndedSessions.from_clients(sessions)}" if sessions else ""
 
 
 def note_events(group: Group, session: Session, seen: Seen) -> None:

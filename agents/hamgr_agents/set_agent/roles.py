@@ -8,6 +8,7 @@ from math import inf
 
 from hamgr.cib.instances import RELUCTANT, number_of
 from hamgr.executor.agent import ActionContext, ActionResult
+from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import FIT, PRIMARY, PROMOTED, READS, SUCCESSOR, promotion_score
 from hamgr.kube.errors import Forbidden, NotFound
@@ -192,13 +193,15 @@ class InstanceRoles(SetAccess):
 
     def demote(self, ctx: ActionContext) -> ActionResult:
         """Read-only and without clients. When somebody else is to follow, all of that within one deadline."""
-        result = self._demote(ctx)
+        ended: dict[int, str] = {}
+        result = self._demote(ctx, ended)
+        result = replace(result, ended_sessions=EndedSessions.from_clients(ended))
         if result.rc is not Ocf.OK or result.heard:
             return result
         # The rest is left to its stop. As the master it could serve reads; now it would pass for a replica that can.
         return replace(result, attributes={f"{READS}{ctx.instance}": "it is about to be stopped"})
 
-    def _demote(self, ctx: ActionContext) -> ActionResult:
+    def _demote(self, ctx: ActionContext, ended: dict[int, str]) -> ActionResult:
         import pymysql
 
         if self._patience.hung(ctx):  # nobody is promoted before it is proved to run no more, as it still takes writes
@@ -217,7 +220,7 @@ class InstanceRoles(SetAccess):
                     check_successor(group, number, budget_s)
             if handover_s is not None:  # the Service has been closed since before the check
                 handover_s = max(handover_s - (time.monotonic() - began), 0.0)
-            ended = demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops)
+            reason = demote(group, time.monotonic() + ctx.left_s(), handover_s=handover_s, stops=stops, ended=ended)
         except Refused as error:
             if handover_s is None:  # it is about to be stopped, which ends what could not be ended in SQL
                 return ActionResult(Ocf.OK, str(error))
@@ -231,4 +234,4 @@ class InstanceRoles(SetAccess):
                 return ActionResult(Ocf.OK, told) if stops else waiting(told)
             rc = Ocf.NOT_RUNNING if isinstance(error, NoPod) else Ocf.ERR_GENERIC  # taken away: it has not broken down
             return ActionResult(rc, f"{ctx.instance} cannot be demoted: {said(error)}")
-        return ActionResult(Ocf.OK, ended, heard=True)
+        return ActionResult(Ocf.OK, reason, heard=True)

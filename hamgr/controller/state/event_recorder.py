@@ -93,6 +93,7 @@ class EventRecorder:
                 **_given(interval_ms=op.interval_ms, target_rc=target_rc, status=int(result.exec_status)),
                 **_given(before_at=round(result.before_at, 3), has_all=result.has_all, purpose=purpose),
                 **_given(failover=result.failover),
+                **_given(ended_sessions=result.ended_sessions and result.ended_sessions.to_json()),
             )
         else:
             log.info("operation", text=text, rc=int(result.rc), interval_ms=op.interval_ms)
