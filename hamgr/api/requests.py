@@ -516,7 +516,7 @@ class Standby(Request[Done]):
     """Moves everything off a node, or lets it take part again.
 
     anyway: though a foreign pod would keep a disk there, something unmanaged would stay there without its companions,
-    or a master there cannot hand its role over now.
+    or a primary there cannot hand its role over now.
     """
 
     kind = "standby"

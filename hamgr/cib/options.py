@@ -155,7 +155,7 @@ GROUP = _table(
 CLONE = _table(
     Option("clone-max", INSTANCES, "", SCHEDULER, "How many instances there are; default: one for each node."),
     Option("clone-min", INTEGER, "0", SCHEDULER, "Number of instances that must run before resources ordered after the clone may start."),
-    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "Maximum number of instances of a globally unique clone on one node. For a clone with `{instance}`, hamgr raises it while nodes are missing, or when the set would lack a master or a replica because no empty node can take an instance."),
+    Option("clone-node-max", INSTANCES, "1", SCHEDULER, "Maximum number of instances of a globally unique clone on one node. For a clone with `{instance}`, hamgr raises it while nodes are missing, or when the set would lack a primary or a replica because no empty node can take an instance."),
     Option("globally-unique", BOOLEAN, "false", SCHEDULER, "Whether each instance has a distinct identity."),
     Option("interleave", BOOLEAN, "false", SCHEDULER, "Whether order constraints between clones apply per node."),
     Option("notify", BOOLEAN, "false", SCHEDULER, "Whether instances are notified before and after actions on the other instances."),

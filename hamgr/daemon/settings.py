@@ -146,7 +146,7 @@ class TimesSection(DaemonSection):
     api_stale: Duration = "10s"
     """A leader that cannot see the API server for this long hands over."""
     witness: Duration = "5s"
-    """Grace period before a silent node counts as lost, if its master still sends to a replica."""
+    """Grace period before a silent node counts as lost, if its primary still sends to a replica."""
     recheck: Duration | None = None
     """Deprecated: set `cluster-recheck-interval` in the cluster file. The shorter of the two applies."""
 

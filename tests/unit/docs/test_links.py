@@ -23,5 +23,5 @@ def test_relative_links_resolve():
 
 def test_finding_codes_are_explained():
     source = "".join(file.read_text() for file in (ROOT / "hamgr").rglob("*.py"))
-    manual = (ROOT / "docs/troubleshooting.md").read_text() + (ROOT / "docs/adopt.md").read_text()
+    manual = (ROOT / "docs/troubleshooting.md").read_text() + (ROOT / "docs/reference-doctor.md").read_text()
     assert {code for code in re.findall(r'Finding\(\s*"([a-z-]+)"', source) if f"`{code}`" not in manual} == set()
