@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import MISSING, fields, is_dataclass
-from typing import Any, TypeVar, get_args, get_origin, get_type_hints
+from dataclasses import fields, is_dataclass
+from typing import Any, TypeVar, get_type_hints
 
-from hamgr.cib.typed import checked
+from hamgr.cib.typed import parse_value
 
 T = TypeVar("T")
 
@@ -28,14 +28,9 @@ def from_value(cls: type[T], value: object, *, strict: bool) -> T:
     """
     if not isinstance(value, Mapping):
         raise ValueError(f"{value!r} where {cls.__name__} is expected")  # noqa: TRY004
-    known = {item.name: item for item in fields(cls)}  # type: ignore[arg-type]
-    if strict and (odd := value.keys() - known):
-        raise ValueError(f"there is no {', '.join(sorted(map(repr, odd)))} in {cls.__name__}")
-    needed = [n for n, item in known.items() if item.default is MISSING and item.default_factory is MISSING]
-    if missing := [name for name in needed if name not in value]:
-        raise ValueError(f"{cls.__name__} lacks {', '.join(map(repr, missing))}")
-    hints = hints_of(cls)
-    return checked(cls(**{name: _typed(value[name], hints[name], strict) for name in known if name in value}))
+    if not value and not fields(cls):  # type: ignore[arg-type]
+        return cls()  # the answer to most orders, which spares their commands the import of pydantic
+    return parse_value(cls, value, forbid_unknown=strict)
 
 
 def hints_of(cls: type) -> dict[str, Any]:
@@ -50,13 +45,3 @@ def _plain(value: Any) -> Any:
     if isinstance(value, tuple):
         return [_plain(entry) for entry in value]
     return dict(value) if isinstance(value, Mapping) else value
-
-
-def _typed(value: Any, hint: Any, strict: bool) -> Any:
-    """JSON's value as the declared type has it; what does not fit is left for the check."""
-    if get_origin(hint) is tuple and isinstance(value, list):
-        item = get_args(hint)[0]
-        return tuple(_typed(entry, item, strict) for entry in value)
-    if isinstance(hint, type) and is_dataclass(hint):
-        return from_value(hint, value, strict=strict)
-    return value

@@ -11,15 +11,12 @@ text that the configuration has, because rules may choose between several values
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from hamgr.cib.directives import Directive
 from hamgr.cib.scores import INFINITY
 from hamgr.cib.versions import NATIVE
-
-TYPE_CHECKING = False  # as typing has it, which takes 2 ms to import
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 # --- rules ----------------------------------------------------------------------------------------
 

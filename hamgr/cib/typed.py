@@ -1,75 +1,75 @@
-"""Checks that a value read from etcd has the types that its dataclass declares."""
+"""Validates stored and published values against the types that their dataclasses declare.
+
+pydantic is imported at the first validation, because many commands load this module and validate nothing.
+"""
 
 from __future__ import annotations
 
-import types
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+import json
 from functools import cache
-from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import TYPE_CHECKING, Any, TypeVar
+
+if TYPE_CHECKING:
+    from pydantic import TypeAdapter
+    from pydantic_core import ErrorDetails
 
 T = TypeVar("T")
 
+_EXPECTED = {
+    "bool_type": "bool",
+    "dict_type": "a mapping",
+    "float_type": "a number",
+    "int_type": "an integer",
+    "string_type": "str",
+    "tuple_type": "a list",
+}
+
 
 def checked(value: T) -> T:
-    """The same dataclass instance, when everything in it is of the declared type. Raises ValueError with the place."""
-    _check(value, type(value), type(value).__name__)
+    """Return the same dataclass instance if all in it has the declared type. Raises ValueError with the place."""
+    from pydantic import ValidationError
+
+    cls: type = type(value)
+    try:
+        _build_adapter(cls, False).validate_python((value,))
+    except ValidationError as error:
+        raise ValueError(_describe_errors(cls, error.errors())) from None
     return value
 
 
+def parse_value(cls: type[T], value: object, *, forbid_unknown: bool) -> T:
+    """Build a dataclass from JSON values. Raises ValueError with the place."""
+    from pydantic import ValidationError
+
+    try:
+        # Only in JSON text does strict validation accept a list as a tuple, and an object as a dataclass.
+        parsed: T = _build_adapter(cls, forbid_unknown).validate_json(json.dumps([value], default=dict))[0]  # type: ignore[arg-type]
+    except ValidationError as error:
+        raise ValueError(_describe_errors(cls, error.errors())) from None
+    except TypeError as error:
+        raise ValueError(f"{cls.__name__} is not made of JSON values: {error}") from None
+    return parsed
+
+
 @cache
-def _hints(cls: type) -> dict[str, Any]:
-    known = {"Any": Any, "Mapping": Mapping, "Callable": Callable, "Sequence": Sequence}  # behind TYPE_CHECKING in some
-    return get_type_hints(cls, localns=known)
+def _build_adapter(cls: type, forbid_unknown: bool) -> TypeAdapter[Any]:
+    """Wrap the dataclass in a tuple: TypeAdapter refuses a configuration for a bare dataclass."""
+    from pydantic import ConfigDict, TypeAdapter
+
+    config = ConfigDict(strict=True, revalidate_instances="always", extra="forbid" if forbid_unknown else "ignore")
+    return TypeAdapter(tuple[cls], config=config)  # type: ignore[valid-type]
 
 
-def _check(value: Any, wanted: Any, where: str) -> None:
-    origin = get_origin(wanted)
-    if wanted is Any:
-        return
-    if origin in (Union, types.UnionType):
-        _check_union(value, get_args(wanted), where)
-    elif origin is frozenset:
-        _expect(isinstance(value, frozenset), value, "a set", where)
-        _check_tuple(tuple(value), (*get_args(wanted), ...), where)
-    elif origin is tuple:
-        _check_tuple(value, get_args(wanted), where)
-    elif origin is not None and issubclass(origin, Mapping):
-        _expect(isinstance(value, Mapping), value, "a mapping", where)
-        key_type, value_type = get_args(wanted)
-        for key, entry in value.items():
-            _check(key, key_type, f"{where}'s keys")
-            _check(entry, value_type, f"{where}.{key}")
-    elif is_dataclass(wanted):
-        _expect(isinstance(value, wanted), value, getattr(wanted, "__name__", "?"), where)  # type: ignore[arg-type]
-        for item in fields(wanted):
-            _check(getattr(value, item.name), _hints(wanted)[item.name], f"{where}.{item.name}")  # type: ignore[arg-type]
-    elif wanted in (int, float):
-        allowed = int if wanted is int else (int, float)
-        _expect(isinstance(value, allowed) and not isinstance(value, bool), value, "a number", where)
-    else:
-        _expect(isinstance(value, wanted), value, wanted.__name__, where)
-
-
-def _check_union(value: Any, options: tuple[Any, ...], where: str) -> None:
-    for option in options:
-        try:
-            _check(value, type(None) if option is None else option, where)
-            return
-        except ValueError:
-            continue
-    _expect(False, value, " or ".join(getattr(option, "__name__", "?") for option in options), where)
-
-
-def _check_tuple(value: Any, items: tuple[Any, ...], where: str) -> None:
-    _expect(isinstance(value, tuple), value, "a list", where)
-    if len(items) == 2 and items[1] is Ellipsis:
-        items = (items[0],) * len(value)
-    _expect(len(value) == len(items), value, f"{len(items)} entries", where)
-    for number, (entry, wanted) in enumerate(zip(value, items, strict=True)):
-        _check(entry, wanted, f"{where}[{number}]")
-
-
-def _expect(holds: bool, value: Any, wanted: str, where: str) -> None:
-    if not holds:
-        raise ValueError(f"{where} is {repr(value)[:60]}, where {wanted} is expected")
+def _describe_errors(cls: type, errors: list[ErrorDetails]) -> str:
+    """Describe the deepest error: a union also reports each member that the value is not."""
+    error = max(errors, key=lambda each: len(each["loc"]))
+    path = [cls.__name__, *map(str, error["loc"][1:])]
+    place, parent, shown = ".".join(path), ".".join(path[:-1]), repr(error["input"])[:60]
+    match error["type"]:
+        case "missing":
+            return f"{parent} lacks {path[-1]!r}"
+        case "unexpected_keyword_argument":
+            return f"there is no {path[-1]!r} in {parent}"
+        case kind if kind in _EXPECTED:
+            return f"{place} is {shown}, where {_EXPECTED[kind]} is expected"
+    return f"{place} is {shown}: {error['msg']}"

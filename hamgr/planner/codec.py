@@ -1,4 +1,8 @@
-"""Converts snapshots and their parts to JSON values and back."""
+"""Converts snapshots and their parts to JSON values and back.
+
+pydantic checks the types. It cannot choose the classes: the released form names each in a `$type` key, which is no
+field of the dataclass, and which alone tells apart the directives that have equal fields.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +61,7 @@ def encode(value: Any) -> Any:
 
 
 def decode(document: Any, expected: type[T]) -> T:
-    """Read the result of `encode`. Fields that a later version has added are ignored. Raises ValueError."""
+    """Read the result of `encode`. Unknown fields are skipped, whatever classes they hold. Raises ValueError."""
     try:
         value = _decode(document)
     except (AttributeError, KeyError, TypeError, RecursionError) as error:
@@ -72,19 +76,18 @@ def _decode(document: Any) -> Any:
         return tuple(map(_decode, document))
     if not isinstance(document, dict):
         return document
-    values = {key: _decode(each) for key, each in document.items()}
-    match values.pop(TYPE, None):
+    match document.get(TYPE):
         case None:
-            return values
+            return {key: _decode(each) for key, each in document.items()}
         case "membership":
-            return MembershipState(values["value"])
+            return MembershipState(document["value"])
         case "set":
-            return frozenset(values["value"])
+            return frozenset(_decode(document["value"]))
         case "configuration":
-            return Configured.of(checked(values["value"]))
+            return Configured.of(checked(_decode(document["value"])))
         case name:
             cls = _CLASSES[name]
-            return cls(**{item.name: values[item.name] for item in fields(cls) if item.name in values})
+            return cls(**{item.name: _decode(document[item.name]) for item in fields(cls) if item.name in document})
 
 
 def pack(value: Any) -> str:
