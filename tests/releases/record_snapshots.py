@@ -11,7 +11,7 @@ import sys
 from dataclasses import replace
 
 from fixtures.day_world import SetDay, file_with
-from fixtures.leader_world import NODES, World
+from fixtures.leader_world import World
 
 from hamgr.cib import history
 from hamgr.masking import Mask, is_secret_name
@@ -27,7 +27,8 @@ def make_snapshots():
     world.advance()
     crashed = world.leader.recent_snapshots[world.transitions.run.number]
     yield "host-crash", crashed
-    bars = {"db": {next(each for each in NODES if each != node): "its disk is in another zone"}}
+    (target,) = {each.node for each in plan(crashed).runnable.actions if (each.task, each.resource) == ("start", "db")}
+    bars = {"db": {target: "its disk is in another zone"}}
     yield "barred-node", replace(crashed, records=replace(crashed.records, bars=bars))
     day = SetDay(file_with("pair"))
     day.rest()
