@@ -3,18 +3,14 @@
 `make test-real REAL_TESTS=tests/real/test_managed.py PYTEST_ARGS=-s` also prints the outage of each step.
 """
 
-import subprocess
-import sys
 import time
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 from fixtures.real_cluster import SYSTEM, ChartCluster
 from hamgr_sandbox.demo.scenario import prepare
 from hamgr_sandbox.demo.writer import longest_outage
 from hamgr_sandbox.examples import EXAMPLES
-from hamgr_sandbox.real.tools import find_program
 
 from hamgr.kube.objects import name_of, uid_of
 
@@ -25,19 +21,6 @@ SERVICE = "/api/v1/namespaces/default/services/mariadb"
 
 
 class ManagedCluster(ChartCluster):
-    def run_plugin(self, *arguments, check=True):
-        kubectl = Path(find_program("kubectl"))
-        env = {
-            "PATH": f"{Path(sys.executable).parent}:{kubectl.parent}",
-            "KUBECONFIG": str(self.sandbox.kubeconfig),
-            "HOME": str(self.sandbox.layout.root),
-        }
-        done = subprocess.run(
-            [kubectl, "hamgr", *arguments], env=env, input="", capture_output=True, text=True, timeout=600, check=False
-        )
-        assert not (check and done.returncode), done.stdout + done.stderr
-        return done.stdout
-
     def await_protection(self):
         self.until(lambda: len(self.ready_pods()) == len(self.sandbox.node_names) + 3)
         self.until(lambda: "- parked on" in self.run_plugin("status", check=False))

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM, SYSTEM_PODS
+from hamgr_sandbox.controllers.objects import quantity
 
 from hamgr.kube.objects import DEPLOYMENT, NODE, SERVICE, uid_of
 from hamgr.kube.pods import is_ready, node_of
@@ -28,7 +29,7 @@ def on_both(action):
 
 def share_of_memory(cluster, percent):
     allocatable = cluster.request("get", NODE.path("n1"))["status"]["allocatable"]["memory"]
-    return f"{int(allocatable.removesuffix('Ki')) * percent // 100}Ki"
+    return f"{int(quantity(allocatable)) // 1024 * percent // 100}Ki"
 
 
 @pytest.fixture(scope="module")
@@ -112,12 +113,13 @@ def test_deleted_pods_return_while_hamgr_is_down(cluster):
 
     select_nodes("true")
     cluster.until(lambda: len(cluster.request("get", SYSTEM_PODS)["items"]) == 3)
-    host = node_of(cluster.find_user("db"))
-    others = [node for node in cluster.sandbox.node_names if node != host]
-    cluster.kubectl("cordon", host, others[0])  # the next test needs both on one node
+    # The next test needs both on one node. On a twin's own node, its new pod would start beside the old one.
+    hosts = on_both(lambda name: node_of(cluster.find_user(name)))
+    _target, *others = sorted(cluster.sandbox.node_names, key=lambda node: node in hosts)
+    cluster.kubectl("cordon", *others)
     with replacing_both(cluster):
         cluster.kubectl("delete", "pods", "--all")
-    cluster.kubectl("uncordon", host, others[0])
+    cluster.kubectl("uncordon", *others)
     select_nodes(None)
     cluster.await_whole(1)
 
