@@ -61,6 +61,9 @@ class Target:
             *arguments,
         ]
 
+    def count_commits(self) -> int:
+        return int(self.sql("SELECT @@gtid_binlog_pos").rpartition("-")[2])
+
     def catch_up(self) -> float:
         """Wait until the replica has applied everything, and return the seconds that took."""
         began = time.monotonic()
@@ -182,25 +185,25 @@ def crash_primary(stage: DemoCluster, title: str, first_row: int) -> None:
 
 def measure_crashes(stage: DemoCluster, rate: int, seconds: int) -> None:
     stage.wait(stage.is_led_from_elsewhere, _PATIENCE_S, "a leader on another node")
+    crash_primary(stage, "when idle", 100_000)
+    stage.wait(stage.is_led_from_elsewhere, _PATIENCE_S, "a leader on another node")
     pair, lags, alone = find_pair(stage), [], 0
     command = pair.sysbench("--threads=16", f"--rate={rate}", f"--time={seconds + _PATIENCE_S}", "run")
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as load:
         try:
-            until = time.monotonic() + seconds
-            while time.monotonic() < until:
+            began, before = time.monotonic(), pair.count_commits()
+            while time.monotonic() < began + seconds:
                 time.sleep(1)
                 lags.append(pair.catch_up())
                 alone += not pair.sql("SELECT @@rpl_semi_sync_master_enabled")
             if load.poll() is not None:
                 sys.exit(f"sysbench could not keep up {rate} transactions a second")
-            print(
-                f"{rate}/s offered for {seconds} s: lag up to {max(lags):.2f} s, alone in {alone} of {len(lags)} looks"
-            )
+            reached = (pair.count_commits() - before) / (time.monotonic() - began)
+            print(f"{rate}/s offered for {seconds} s, {reached:.0f}/s committed, alone in {alone} of {len(lags)} looks")
+            print(f"lag: median {statistics.median(lags):.2f} s, at most {max(lags):.2f} s")
             crash_primary(stage, "under load", 1)
         finally:
             load.kill()
-    stage.wait(stage.is_led_from_elsewhere, _PATIENCE_S, "a leader on another node")
-    crash_primary(stage, "when idle", 100_000)
 
 
 def main() -> None:
@@ -208,6 +211,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=10, help="of each sysbench run")
     parser.add_argument("--steady", type=int, default=600, help="seconds of load before the crash")
+    parser.add_argument("--cuts", type=int, default=5, help="of the link, to time the commit guard")
     parser.add_argument("--dir", type=Path, default=Path("build/bench-replication"))
     options = parser.parse_args()
     if not shutil.which("sysbench"):
@@ -217,7 +221,8 @@ def main() -> None:
         stage.up(lambda _text: None)
         prepare(stage)
         rate = measure_throughput(stage, options.rounds, options.seconds)
-        measure_kill_window(stage, 5)
+        if options.cuts:
+            measure_kill_window(stage, options.cuts)
         measure_crashes(stage, round(0.7 * rate), options.steady)
     finally:
         stage.down()
