@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from hamgr_agents.sql import Session, is_silence
 
@@ -74,6 +75,8 @@ def audit_tables(session: Session, *, replicated: bool) -> Findings:
         notes.append(f"replicas can fall far behind on updates to {_list(keyless)}: add a primary key")
     if replicated and (filters := why_binlog_is_incomplete(session)):
         risks.append(filters)
+    if replicated and (indexes := why_log_index_is_unsafe(session)):
+        risks.append(indexes)
     return Findings(tuple(risks), tuple(notes))
 
 
@@ -85,6 +88,17 @@ def audit_replication_settings(session: Session) -> Iterator[str]:
             yield f"{name} is {value}, so replicas can differ unnoticed: SET GLOBAL {name} = {_REQUIRED[name]}"
 
 
+def audit_failover_settings(session: Session) -> Findings:
+    """Return the primary's settings that weaken a failover to a replica."""
+    threads, is_encrypted = session.rows("SELECT @@thread_handling, @@encrypt_binlog")[0]
+    pool = (
+        "with thread_handling = pool-of-threads, waiting commits hold up the commit guard, so a KILL during a failover "
+        "can lose acknowledged writes: remove that setting, or use `failover: disk`"
+    )
+    encrypted = "with encrypt_binlog, hamgr cannot check or export what only this server had after a failover"
+    return Findings((pool,) if threads == "pool-of-threads" else (), (encrypted,) if int(is_encrypted) else ())
+
+
 def why_binlog_is_incomplete(session: Session) -> str:
     """Return the filters that keep rows out of the binary log, with the remedy, or an empty string."""
     (status,) = session.named("SHOW BINLOG STATUS")
@@ -92,6 +106,19 @@ def why_binlog_is_incomplete(session: Session) -> str:
     filters = " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
     why = "replicas would never get those rows, and a failover would lose them"
     return f"remove {filters} from the server's configuration, because {why}" if filters else ""
+
+
+def why_log_index_is_unsafe(session: Session) -> str:
+    """Return the files outside the data directory that a recovery needs, with the remedy, or an empty string."""
+    names = ("log_bin_index", "relay_log_index", "relay_log_info_file")
+    data, *paths = session.rows(f"SELECT @@datadir, {', '.join(f'@@{name}' for name in names)}")[0]
+    outside = " and ".join(
+        f"{name} = {path}"
+        for name, path in zip(names, paths, strict=True)
+        if not PurePosixPath(data, path or "").is_relative_to(data)
+    )
+    why = "a new pod needs that in the data directory to recover the last commits"
+    return f"remove {outside} from the server's configuration, because {why}" if outside else ""
 
 
 def _list(tables: Sequence[str]) -> str:

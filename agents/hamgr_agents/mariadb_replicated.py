@@ -32,11 +32,11 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
     metadata: ClassVar[Metadata] = Metadata(
         name="mariadb-replicated",
         version="1.0",
-        shortdesc="Runs one MariaDB master and its replicas",
+        shortdesc="Runs one MariaDB primary and its replicas",
         longdesc=(
             "The instances of a promotable, globally-unique clone, each with a claim of its own (claim: "
             "data-mariadb-{instance}). A write is acknowledged when a replica has it as well. After a failure, hamgr "
-            "promotes an instance that has every acknowledged write, or restarts the master from its disk."
+            "promotes an instance that has every acknowledged write, or restarts the primary from its disk."
         ),
         parameters=(*PARAMETERS, *SQL_PARAMETERS, *SET_PARAMETERS),
         actions=(

@@ -12,6 +12,8 @@ from hamgr.kube.volumes import claims_of
 from hamgr_agents.pod_template import TemplateError, check_template
 
 _IMAGES_KEPT = 20
+PREPARE, REFUSED = "hamgr-prepare", 78
+"""hamgr's own init container, and its exit code when it refuses the image without touching the data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,11 +80,18 @@ def has_other_claims(served: Obj, new: Obj) -> bool:
 
 
 def has_run_image(pod: Obj, wanted: Obj, images: set[str]) -> bool:
-    """Return whether a container with one of these images was created. wanted: the pod before admission changed it."""
+    """Return whether a container with one of these images may have used the data. wanted: the pod before admission."""
     names = {container["name"] for container in _containers(wanted) if container["image"] in images}
     status = pod.get("status") or {}
     statuses = (*(status.get("initContainerStatuses") or []), *(status.get("containerStatuses") or []))
-    return any(each["name"] in names and (each.get("containerID") or each.get("restartCount")) for each in statuses)
+    created = (each for each in statuses if each.get("containerID") or each.get("restartCount"))
+    return any(each["name"] in names and not _has_refused_image(each) for each in created)
+
+
+def _has_refused_image(status: Obj) -> bool:
+    endings = ((status.get(key) or {}).get("terminated") for key in ("state", "lastState"))
+    last: Obj = next(filter(None, endings), {})
+    return bool(status["name"] == PREPARE and last.get("exitCode") == REFUSED)
 
 
 def _containers(template: Obj) -> list[Obj]:

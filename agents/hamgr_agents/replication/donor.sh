@@ -33,7 +33,10 @@ beyond() { # the transactions of the binary log that a server with this gtid_bin
         keep && use && /^SET TIMESTAMP=/ { print use; use = "" }
         keep || /^(SET @@session[.]|\/\*!\\C )/' # as in export.sh
 }
-if [ -n "$asked" ]; then
+if [ "$asked" = init-file ]; then # as prepare.sh found it in my.cnf
+    cat "$HAMGR_DATA/hamgr-ignored-init-file" 2>/dev/null || :
+    exit 0
+elif [ -n "$asked" ]; then
     case $name in '' | *[!a-z0-9-]*) exit 1 ;; esac
     file=$HAMGR_DATA/hamgr-saved/$name.sql
     failed=$HAMGR_RUN/failed-$name

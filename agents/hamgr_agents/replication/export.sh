@@ -8,7 +8,7 @@ cd "$(dirname "$0")/hamgr-saved" 2>/dev/null || exit 0
 for name; do
     if [ ! -e "$name.sql" ]; then
         echo "hamgr: $PWD/$name.sql does not exist" >&2
-        [ ! -e "$name.binlog" ] || echo "hamgr: the binary log was damaged; read $name.binlog with mariadb-binlog" >&2
+        [ ! -e "$name.binlog" ] || echo "hamgr: the binary log is damaged or encrypted; $name.binlog is a copy of it" >&2
         exit 1
     fi
     shift

@@ -21,8 +21,9 @@ from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
 from hamgr_agents.replication.versions import RANGES, SUPPORTED
+from hamgr_agents.template_history import PREPARE
 
-PREPARE, DONOR = "hamgr-prepare", "hamgr-donor"
+DONOR = "hamgr-donor"
 REPLACED = "HAMGR_REPLACED"
 """Tells the former by which failover its instance ceased to be the master."""
 SEEDED = "HAMGR_SEED"

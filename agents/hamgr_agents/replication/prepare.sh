@@ -6,7 +6,7 @@
 # HAMGR_TLS (where ca.crt, tls.crt and tls.key are; empty: no TLS),
 # HAMGR_HOST and HAMGR_LISTEN (where hamgr asks how far a copy is), HAMGR_INIT_FILE and HAMGR_AT_START (the name of the
 # server's init file, and its text), HAMGR_EXPORT (the text of export.sh), HAMGR_VERSIONS and HAMGR_SUPPORTED
-# (the releases on which a set may begin, as ranges and as a sentence).
+# (the releases that a set supports, as ranges and as a sentence).
 set -eu
 data=$HAMGR_DATA
 saved=$data/hamgr-saved
@@ -56,6 +56,8 @@ once() { # start the server for the statements of a file, the last of which ends
 
 without_innodb() { grep -q 'InnoDB: Plugin initialization aborted' "$run/log"; }
 
+last_log() { find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" 2>/dev/null | sort | tail -n 1; }
+
 ends_at() { # whether the last transaction of each domain is that of the position (server 0: any): ends_at POSITION FILE...
     position=$1
     shift
@@ -71,7 +73,8 @@ save() { # what the binary log has after a position, as statements: save NAME PO
         files=$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" | sort | tail -n "$count")
         [ -n "$files" ] || return 0
         # shellcheck disable=SC2086
-        if mariadb-binlog --no-defaults --verbose --skip-annotate-row-events ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log"; then
+        if mariadb-binlog --no-defaults --verbose --skip-annotate-row-events ${2:+--start-position="$2"} $files >"$saved/$1.sql" 2>"$run/log" &&
+            tail "$saved/$1.sql" | grep -q '^# End of log file'; then # or the disk is full
             sed -Ei '/^\/\*M?!100001 SET @@session[.](gtid_|server_id)/d' "$saved/$1.sql" # the primary would refuse old GTIDs
             say "what this server had beyond ${2:-an empty server} is kept in $saved/$1.sql"
             return 0
@@ -84,7 +87,7 @@ save() { # what the binary log has after a position, as statements: save NAME PO
         fi
     done
     rm -f "$saved/$1.sql"
-    cp "$(find "$data" -maxdepth 1 -name "$HAMGR_LOG.*[0-9]" | sort | tail -n 1)" "$saved/$1.binlog"
+    cp "$(last_log)" "$saved/$1.binlog" || { rm -f "$saved/$1.binlog" && exit 1; }
     say "the end of the binary log is kept in $saved/$1.binlog ($(tail -n 1 "$run/log"))"
 }
 
@@ -106,7 +109,8 @@ noted() { [ "$(cat "$data/$1" 2>/dev/null)" = "$2" ]; }
 # A server that shuts down closes its binary log before InnoDB has written the last commits. If it loses its disk just
 # then, as in a fence, it never starts again: it recovers by the log only while that is marked as in use.
 have_it_recover() {
-    last=$(tail -n 1 "$data/$HAMGR_LOG.index" 2>/dev/null) || return 0
+    last=$(tail -n 1 "$data/$HAMGR_LOG.index" 2>/dev/null) || last=$(last_log) # my.cnf may name the index
+    [ -n "$last" ] || return 0
     last=$data/${last##*/}
     # The flags of its first event, of which the checksum leaves this one out (LOG_EVENT_BINLOG_IN_USE_F).
     [ "$(od -An -j21 -N1 -tu1 "$last" 2>/dev/null | tr -d ' ')" = 0 ] || return 0
@@ -116,7 +120,12 @@ have_it_recover() {
 # A master that was replaced may have written what nobody has received, and nobody was told of. One start as a replica
 # takes that back. It is noted as used before it begins: a second one could take back what was acknowledged since.
 rejoin() {
-    save "replaced-${HAMGR_REPLACED%%@*}" "${HAMGR_REPLACED#*@}"
+    if noted hamgr-rejoining "$HAMGR_REPLACED"; then # a failed try may have cut the log already
+        say "an earlier try has saved what this server had beyond ${HAMGR_REPLACED#*@}"
+    else
+        save "replaced-${HAMGR_REPLACED%%@*}" "${HAMGR_REPLACED#*@}"
+        sync -f "$data"
+    fi
     note hamgr-replaced "$HAMGR_REPLACED"
     printf 'SHUTDOWN;\n' >"$run/end.sql"
     ! once "$run/end.sql" "$@" --init-rpl-role=SLAVE --rpl-semi-sync-slave-enabled=1 || return 0
@@ -128,7 +137,7 @@ rejoin() {
         say "it refuses to start as a replica: it is started as it is"
         return 0
     fi
-    rm "$data/hamgr-replaced" # no server serves before the next try
+    mv "$data/hamgr-replaced" "$data/hamgr-rejoining" # no server serves before the next try
     exit 1
 }
 
@@ -256,21 +265,43 @@ seed() {
     say "the copy is in place"
 }
 
-refuse_unsupported_server() { # before it opens the data, which another release may convert
-    version=$(mariadbd --no-defaults --version | sed -n 's/.* Ver \([0-9.]*\).*/\1/p')
-    number=$(echo "$version" | awk -F. '{ print $1 * 10000 + $2 * 100 + $3 }')
+is_supported() { # is_supported VERSION
+    number=$(echo "$1" | awk -F. '{ print $1 * 10000 + $2 * 100 + $3 }')
     for range in $HAMGR_VERSIONS; do
         [ "$number" -lt "${range%-*}" ] || [ "$number" -gt "${range#*-}" ] || return 0
     done
-    say "server version ${version:-unknown} is not supported: $HAMGR_SUPPORTED"
-    exit 78
+    return 1
 }
 
-# Only in a new set: one that has run must still be able to fail over.
-[ -e "$data/$HAMGR_INIT_FILE" ] || [ -n "${HAMGR_DONORS:-}" ] || [ -z "${HAMGR_VERSIONS:-}" ] || refuse_unsupported_server
+last_version() { # of the server that wrote the last binary log, from that log's first event
+    dd if="$(last_log)" bs=1 skip=25 count=12 2>/dev/null | LC_ALL=C tr -c '0-9.' '\n' | head -n 1
+}
+
+refuse_unsupported_server() { # before it opens the data, which another release may convert
+    version=$({ mariadbd --no-defaults --version || mysqld --no-defaults --version; } | sed -n 's/.* Ver \([0-9.]*\).*/\1/p')
+    ! is_supported "$version" || return 0
+    # A set that already runs on such a release must still be able to fail over.
+    if [ -e "$data/$HAMGR_INIT_FILE" ] || [ -n "${HAMGR_DONORS:-}" ]; then
+        [ -n "$version" ] && is_supported "$(last_version)" || return 0
+    fi
+    say "server version ${version:-unknown} is not supported: $HAMGR_SUPPORTED. It has not opened the data"
+    exit 78 # REFUSED in template_history.py
+}
+
+configured_init_file() { # the one in my.cnf, which hamgr's argument overrides. Arguments: the server's.
+    for option; do
+        shift
+        case $option in --defaults-* | --no-defaults) set -- "$@" "$option" ;; esac
+    done
+    mariadbd "$@" --print-defaults 2>/dev/null | sed -En 's/(^|.* )--(loose.)?init.file=([^ ]*).*/\3/p'
+}
+
+[ -z "${HAMGR_VERSIONS:-}" ] || refuse_unsupported_server
 mkdir -p "$data"
 noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT_START"
 noted hamgr-export.sh "${HAMGR_EXPORT:-}" || note hamgr-export.sh "${HAMGR_EXPORT:-}" || : # the disk may be full
+ignored=$(configured_init_file "$@")
+noted hamgr-ignored-init-file "$ignored" || note hamgr-ignored-init-file "$ignored" || :
 have_it_recover
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||

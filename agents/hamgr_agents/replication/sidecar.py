@@ -57,15 +57,7 @@ def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> 
     beyond: the master's state; if there is no such file, it is made of what the binary log has beyond that.
     Raises OSError, ValueError.
     """
-    with ExitStack() as stack:
-        connection = stack.enter_context(socket.create_connection((sidecar.host, sidecar.port), _ANSWER_S))
-        if sidecar.ca:
-            connection = stack.enter_context(_tls(sidecar).wrap_socket(connection))
-        stream = stack.enter_context(connection.makefile(encoding="utf-8", errors="replace"))
-        nonce = stream.readline(_LINE).strip()
-        proof = hashlib.sha256(f"{nonce}{sidecar.key}{nonce}".encode()).hexdigest()
-        connection.sendall(f"{proof} {'list' if beyond is None else 'save'} {name} {beyond or ''}\n".encode())
-        count, gtids, tables = (stream.readline(_LINE).strip() for _ in range(3))
+    count, gtids, tables = _ask(sidecar, f"{'list' if beyond is None else 'save'} {name} {beyond or ''}", 3)
     if count == "saving":
         return None
     if count == "failed":
@@ -76,6 +68,23 @@ def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> 
     where = f" on {', '.join(tables.split())}" if tables else ""
     text = f"{count} transaction{'' if count == '1' else 's'} ({listed}){where}, kept in hamgr-saved/{name}.sql"
     return Summary(int(count), text)
+
+
+def ignored_init_file(sidecar: Sidecar) -> str:
+    """Return the init_file of the server's my.cnf. Empty: it has none, or the pod is too old to say. Raises OSError."""
+    return _ask(sidecar, "init-file", 1)[0]
+
+
+def _ask(sidecar: Sidecar, request: str, lines: int) -> list[str]:
+    with ExitStack() as stack:
+        connection = stack.enter_context(socket.create_connection((sidecar.host, sidecar.port), _ANSWER_S))
+        if sidecar.ca:
+            connection = stack.enter_context(_tls(sidecar).wrap_socket(connection))
+        stream = stack.enter_context(connection.makefile(encoding="utf-8", errors="replace"))
+        nonce = stream.readline(_LINE).strip()
+        proof = hashlib.sha256(f"{nonce}{sidecar.key}{nonce}".encode()).hexdigest()
+        connection.sendall(f"{proof} {request}\n".encode())
+        return [stream.readline(_LINE).strip() for _ in range(lines)]
 
 
 def _tls(sidecar: Sidecar) -> ssl.SSLContext:

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
-from hamgr_agents.audit import why_binlog_is_incomplete
+from hamgr_agents.audit import why_binlog_is_incomplete, why_log_index_is_unsafe
 from hamgr_agents.replication.gtid import Position, Writers, highest, last_of, position, writers
 from hamgr_agents.replication.versions import is_read_only, why_unsupported
 from hamgr_agents.replication.view import (
@@ -292,7 +292,7 @@ def why_unfit(session: Session) -> str:
     seen = look(session)
     if not seen.is_member and (why := why_unsupported(seen.version)):  # a member's set has only lost its record
         return why
-    if why := why_binlog_is_incomplete(session):
+    if why := why_binlog_is_incomplete(session) or why_log_index_is_unsafe(session):
         return why
     data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
     if data != init_file.parent:  # which is where the pod's scripts look

@@ -18,8 +18,9 @@ from hamgr_agents.observation import access, is_blind, volume_behind
 from hamgr_agents.reachability import find_witness
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
 from hamgr_agents.replication.instance_pod import CERTIFICATES, SEEDED, certificates_of, data_claim, reports_as
+from hamgr_agents.replication.sidecar import Sidecar
 from hamgr_agents.set_agent.init_container import preparation_variable
-from hamgr_agents.set_agent.parameters import replica_user_of
+from hamgr_agents.set_agent.parameters import copy_port_of, replica_user_of
 from hamgr_agents.sql import TOO_MANY_CONNECTIONS, Login, authorities, code_of, is_not_allowed, is_refused_login, said
 
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
@@ -126,6 +127,14 @@ class SetAccess(MariaDbAgent):
         secret = certificates_of(pod)
         ca = authorities(self.secret_value(ctx, secret, "ca.crt")) if secret else ""
         return replace(super().login(ctx, pod), ca=ca, reports_as=reports_as(pod) if is_blind(ctx) else None)
+
+    def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
+        """Raises as `secret_value`."""
+        plain, secret = Sidecar(address_of(pod), copy_port_of(ctx), key), certificates_of(pod)
+        if not secret:
+            return plain
+        ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
+        return replace(plain, ca=authorities(ca), identity="\n".join(identity))
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """As it was in the last seconds, since a set asks each second; or before the API server went away."""

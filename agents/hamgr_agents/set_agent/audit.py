@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from math import inf
+
 from hamgr.executor.agent import ActionContext
-from hamgr.kube.objects import PVC
-from hamgr_agents.audit import Findings, audit_replication_settings
+from hamgr.kube.errors import KubeError
+from hamgr.kube.objects import PVC, uid_of
+from hamgr_agents.audit import Findings, audit_failover_settings, audit_replication_settings
 from hamgr_agents.observation import access
 from hamgr_agents.replication.binlog_space import audit_binlog_space
 from hamgr_agents.replication.instance_pod import DONOR, data_claim, has_commit_guard
+from hamgr_agents.replication.sidecar import ignored_init_file
 from hamgr_agents.replication.view import GUARD_SESSION, Seen
 from hamgr_agents.set_agent.access import SetAccess
-from hamgr_agents.sql import Session
+from hamgr_agents.sql import Session, said
 
 _GUARD_RECONNECT_S = 10.0
 _SPACE_EVERY_S = 20.0
+_SIDECAR_RETRY_S = 120.0
 _STALLED_S = 0.2  # on a busy primary some commit waits all the time
 _SYNC_COST = (
     "replicas sync every event, which can cut write throughput to a fraction; the parameter `sync_relay_log: false` "
@@ -28,6 +33,7 @@ class InstanceAudit(SetAccess):
     def __init__(self) -> None:
         super().__init__()
         self._space: dict[str, tuple[float, Findings]] = {}  # instance: when it is checked next, and the last result
+        self._init_files: dict[str, tuple[str, float, str]] = {}  # instance: its pod, when that is asked, its answer
 
     def _audit(self, ctx: ActionContext, session: Session, seen: Seen) -> Findings:
         """Return the findings about settings and logs and, on the primary, about its tables and its pod."""
@@ -37,6 +43,9 @@ class InstanceAudit(SetAccess):
             return found
         found += self._table_audit.check(ctx.instance, ctx.clock(), unless_stalled, replicated=True)
         found += _audit_outside_source(seen) + self._audit_commit_guard(ctx, session)
+        if ctx.text("failover") != "disk":
+            found += audit_failover_settings(session)
+        found += self._audit_init_file(ctx, may_ask=unless_stalled is not None)
         return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
 
     def _audit_space(self, ctx: ActionContext, session: Session | None) -> Findings:
@@ -57,6 +66,26 @@ class InstanceAudit(SetAccess):
             capacity = ((claim or {}).get("status") or {}).get("capacity") or {}
             return int(parse_quantity(capacity.get("storage", 0)))  # type: ignore[no-untyped-call]
         return 0
+
+    def _audit_init_file(self, ctx: ActionContext, *, may_ask: bool) -> Findings:
+        """Ask each pod once. Running the file on every server instead could make their data differ."""
+        if (pod := next(self._running(ctx, ctx.number or 0), None)) is None:
+            return Findings()
+        uid, due, path = self._init_files.get(ctx.instance, ("", 0.0, ""))
+        if uid != uid_of(pod):
+            due, path = ctx.clock() + _SPACE_EVERY_S / 4, ""  # not in a failover
+        if may_ask and ctx.clock() >= due:
+            try:
+                due, path = inf, ignored_init_file(self._sidecar(ctx, pod, self._group(ctx).terms.password))
+            except (OSError, ValueError, KeyError, KubeError) as error:
+                ctx.log.warning("init_file_not_checked", error=said(error))
+                due = ctx.clock() + _SIDECAR_RETRY_S
+        self._init_files[ctx.instance] = uid_of(pod), due, path
+        problem = (
+            f"init_file = {path} in my.cnf is not run, because hamgr supplies that file: move its settings into "
+            "my.cnf, run its other statements on the primary, remove the option and restart the set"
+        )
+        return Findings(problems=(problem,) if path else ())
 
     def _audit_commit_guard(self, ctx: ActionContext, session: Session) -> Findings:
         is_absent = ctx.text("failover") != "disk" and session.one(f"SELECT {GUARD_SESSION}") is None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from math import inf
 
 from hamgr.executor.agent import ActionContext
@@ -10,16 +9,14 @@ from hamgr.executor.old_primary import OldPrimary, name_failover
 from hamgr.executor.sets import SAVED
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import Obj, name_of, uid_of
-from hamgr.kube.pods import address_of
 from hamgr_agents.replication.gtid import Writers
-from hamgr_agents.replication.instance_pod import DONOR, EXPORT, certificates_of
+from hamgr_agents.replication.instance_pod import DONOR, EXPORT
 from hamgr_agents.replication.ledger import Entry, entry_for
-from hamgr_agents.replication.sidecar import Sidecar, Summary, ledger_entry
+from hamgr_agents.replication.sidecar import Summary, ledger_entry
 from hamgr_agents.replication.tending import State
 from hamgr_agents.set_agent.access import SetAccess
 from hamgr_agents.set_agent.init_container import preparation_variable, replaced_by
-from hamgr_agents.set_agent.parameters import copy_port_of
-from hamgr_agents.sql import authorities, said
+from hamgr_agents.sql import said
 
 _LEDGER_S = 30.0  # until a sidecar that has not answered is asked again
 _BUSY_S = 10.0  # for which a sidecar that does not answer is taken to be writing the ledger
@@ -84,14 +81,6 @@ class DivergenceLedger(SetAccess):
             with self._guard:
                 self._ledger[slot] = file, summary, until
         return summary
-
-    def _sidecar(self, ctx: ActionContext, pod: Obj, key: str) -> Sidecar:
-        """Raises as `secret_value`."""
-        plain, secret = Sidecar(address_of(pod), copy_port_of(ctx), key), certificates_of(pod)
-        if not secret:
-            return plain
-        ca, *identity = (self.secret_value(ctx, secret, name) for name in ("ca.crt", "tls.crt", "tls.key"))
-        return replace(plain, ca=authorities(ca), identity="\n".join(identity))
 
 
 def _export_command(pod: Obj, names: list[str]) -> str:

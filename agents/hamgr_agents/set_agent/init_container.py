@@ -5,7 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from hamgr.kube.objects import Obj
-from hamgr_agents.replication.instance_pod import PREPARE, REPLACED
+from hamgr_agents.replication.instance_pod import REPLACED
+from hamgr_agents.template_history import PREPARE
 
 
 def preparation_exit_code(pod: Obj) -> int:

@@ -16,7 +16,7 @@ SET_PARAMETERS = (
     Parameter("replica_secret_key", "Key of that password in the Secret", default="password"),
     Parameter(
         "on_replica_loss",
-        "What the master does when no replica acknowledges. degrade: it commits without a replica; block: writes wait.",
+        "What the primary does when no replica acknowledges. degrade: it commits alone; block: writes wait.",
         type="select",
         default="degrade",
         choices=("degrade", "block"),
@@ -24,7 +24,7 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "promote_after",
-        "What a promotion waits for when the master's node is lost. fence: the end of the fence; replication-proof: "
+        "What a promotion waits for when the primary's node is lost. fence: the end of the fence; replication-proof: "
         "only that all replicas have stopped acknowledging, where that can be proved.",
         type="select",
         default="fence",
@@ -49,7 +49,7 @@ SET_PARAMETERS = (
     ),
     Parameter(
         "replica_patience",
-        "How long the master waits for its last replica before it commits without one",
+        "How long the primary waits for its last replica before it commits without one",
         type="duration",
         default="1500ms",
         reloadable=True,

@@ -24,7 +24,7 @@ from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.settings import INIT_FILE, at_start, replica_account, server_arguments
-from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ledger_entry
+from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ignored_init_file, ledger_entry
 from hamgr_agents.sql import Session
 
 pytestmark = [
@@ -37,11 +37,11 @@ SCRIPTS = Path(hamgr_agents.replication.__file__).parent
 Databases = Callable[[int], list[Database]]
 
 
-def prepare(database: Database, **variables: str) -> str:
+def prepare(database: Database, *options: str, **variables: str) -> str:
     """Run the init container's script on a stopped database; what it says."""
     arguments = server_arguments(database.number, str(database.data))
     done = subprocess.run(
-        ["sh", "-c", (SCRIPTS / "prepare.sh").read_text(), "hamgr-prepare", *arguments],
+        ["sh", "-c", (SCRIPTS / "prepare.sh").read_text(), "hamgr-prepare", *options, *arguments],
         env={
             "PATH": os.environ["PATH"] + ":/usr/sbin:/sbin",
             "HAMGR_DATA": str(database.data),
@@ -603,3 +603,58 @@ def test_a_replaced_primary_without_further_transactions_reports_none(databases)
     prepare(old, replaced=made.record.replaced[0])
     with donor(old) as address:
         assert ledger_entry(sidecar(address), "replaced-2").count == 0
+
+
+def lose_waiting_commits(made):
+    """Fail over while commits of the primary wait for the replica. Return the old primary."""
+    old, new = made.databases
+    new.sql("STOP SLAVE IO_THREAD")
+    with Writer(old.port, first=100):
+        wait_until(lambda: made.look(0).waits_s > 0.2)
+        old.kill()
+    made.gone = {0}
+    made.promote(1)
+    return old
+
+
+def test_a_repeated_rejoin_keeps_the_transactions_that_the_first_one_saved(databases, tmp_path, monkeypatch):
+    made = started(databases, 2)
+    old = lose_waiting_commits(made)
+    (tmp_path / "mariadbd").write_text(f'#!/bin/sh\n{shutil.which("mariadbd")} "$@"\nexit 137\n')
+    (tmp_path / "mariadbd").chmod(0o755)
+    with monkeypatch.context() as patch:
+        patch.setenv("PATH", str(tmp_path), prepend=":")
+        with pytest.raises(AssertionError, match="memory limit"):
+            prepare(old, replaced=made.record.replaced[0])
+    prepare(old, replaced=made.record.replaced[0])
+    assert "### INSERT INTO `app`.`t`" in (old.data / "hamgr-saved/replaced-2.sql").read_text()
+
+
+def test_a_full_disk_does_not_pass_for_an_old_primary_without_further_transactions(databases):
+    if os.geteuid():
+        pytest.skip("mounting needs root")
+    made = started(databases, 2)
+    old = lose_waiting_commits(made)
+    saved = old.data / "hamgr-saved"
+    saved.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4k", "full", saved], check=True)
+    try:
+        (saved / "filler").write_bytes(bytes(4096))
+        with pytest.raises(AssertionError, match="No space left"):
+            prepare(old, replaced=made.record.replaced[0])
+        assert not (saved / "replaced-2.sql").exists()
+    finally:
+        subprocess.run(["umount", saved], check=True)
+    prepare(old, replaced=made.record.replaced[0])
+    assert "### INSERT INTO `app`.`t`" in (saved / "replaced-2.sql").read_text()
+
+
+def test_the_sidecar_names_an_init_file_of_my_cnf(databases):
+    (server,) = databases(1)
+    server.kill()
+    config = server.home / "my.cnf"
+    with donor(server) as address:
+        for line, path in (("init_file = /a.sql", "/a.sql"), ("loose-init-file=/b.sql", "/b.sql"), ("", "")):
+            config.write_text(f"[mariadb]\n{line}\nport = 1\n")
+            prepare(server, f"--defaults-file={config}")
+            assert ignored_init_file(sidecar(address)) == path

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from hamgr_agents.pod_template import ANNOTATION_DONORS, ANNOTATION_TEMPLATE, TemplateError, render
 from hamgr_agents.replication.instance_pod import PREPARE, Account, Instance, Server, data_claim, with_instance
+from hamgr_agents.template_history import REFUSED, has_run_image
 
 SERVER = Server(Account("root", "db", "root-password"), Account("hamgr_replica", "db", "replica-password"))
 TEMPLATE: dict[str, Any] = {
@@ -168,3 +169,12 @@ def test_the_sidecar_declares_what_a_quota_demands_of_the_server() -> None:
         "requests": {"cpu": "50m", "memory": "128Mi"},
         "limits": {"memory": "1Gi"},
     }
+
+
+@pytest.mark.parametrize("key", ["state", "lastState"])
+@pytest.mark.parametrize(("code", "has_run"), [(REFUSED, False), (1, True), (0, True)])
+def test_an_image_that_the_init_container_refused_can_be_rolled_back(key, code, has_run):
+    wanted = with_instance(with_disks("/data", image="mariadb:13"), Instance(0), SERVER)
+    (prepare,) = wanted["spec"]["initContainers"]
+    status = {"name": prepare["name"], "containerID": "c", key: {"terminated": {"exitCode": code}}}
+    assert has_run_image({"status": {"initContainerStatuses": [status]}}, wanted, {prepare["image"]}) is has_run
