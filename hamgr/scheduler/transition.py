@@ -62,6 +62,7 @@ class SummaryLine:
     dest: str = ""
     blocked: bool = False
     reason: str = ""
+    blocked_by: str = field(default="", compare=False)  # the resource that `reason` names
 
 
 @dataclass(frozen=True, slots=True)

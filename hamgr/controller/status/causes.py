@@ -36,8 +36,8 @@ def asked_for(top: ResourceStatus, leaf: ResourceStatus, account: Account | None
 
 
 def needed_by(account: Account) -> set[str]:
-    """The names of what keeps it from running, by an order or a colocation, among other words."""
-    first = {word for line in account.changes if line.blocked for word in line.reason.split()}
+    """The names of what keeps it from running, by an order or a colocation."""
+    first = {line.blocked_by for line in account.changes if line.blocked_by}
     steps = (step for candidate in account.candidates for step in vetoes(candidate) if step.code == "with-primary")
     return {base_of(name) for name in (*first, *(str(step.data.get("primary", "")) for step in steps))}
 

@@ -349,6 +349,7 @@ def _clear(action: Action, flag: int, cause: Action) -> None:
     # The first reason is the one that counts, except that a migration which cannot be outdoes it.
     if action.rsc is not cause.rsc and (not action.reason or flag == MIGRATE_RUNNABLE):
         action.reason = " ".join(part for part in (_LOST[flag], cause.rsc and cause.rsc.id, cause.task) if part)
+        action.reason_resource = cause.rsc.id if cause.rsc else ""
 
 
 def _asymmetric(first: Action, then: Action) -> None:
@@ -417,7 +418,8 @@ def _block(work: WorkingSet, rsc: Resource, task: str, cause: Resource) -> None:
     for action in rsc.action_list:
         if action.task == task and action.flags & RUNNABLE:
             action.flags &= ~RUNNABLE
-            action.reason = action.reason or f"colocation with {cause.id}"
+            if not action.reason:
+                action.reason, action.reason_resource = f"colocation with {cause.id}", cause.id
             block_dependents(work, action)
             update(work, action)
     for child in rsc.children:

@@ -128,7 +128,7 @@ def update_runnable(work: WorkingSet, rsc: Resource, action: Action) -> None:
     elif not dc and node.pending:
         action.flags &= ~RUNNABLE
     elif action.needs == Needs.NOTHING:
-        action.reason = ""
+        action.reason = action.reason_resource = ""
         action.flags |= RUNNABLE
         if node.guest and not fencing.can_fence(work, node):
             action.flags &= ~RUNNABLE

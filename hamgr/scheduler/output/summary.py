@@ -152,5 +152,10 @@ def _line(
     cause = source or action
     blocked = action is not None and not action.flags & RUNNABLE
     return SummaryLine(
-        action=verb, resource=rsc.id, blocked=blocked, reason=cause.reason if cause is not None else "", **fields
+        action=verb,
+        resource=rsc.id,
+        blocked=blocked,
+        reason=cause.reason if cause is not None else "",
+        blocked_by=cause.reason_resource if blocked and cause is not None else "",
+        **fields,
     )

@@ -418,6 +418,7 @@ class Action:
         "priority",
         "pseudo_node",
         "reason",
+        "reason_resource",
         "required_runnable_before",
         "rsc",
         "runnable_before",
@@ -442,6 +443,7 @@ class Action:
         self.op: model.Op | None = None
         self.meta: dict[str, str] = {}
         self.reason = ""
+        self.reason_resource = ""  # the one that `reason` names
         self.target_rc = -1
         self.priority = 0
         self.runnable_before = 0
