@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from hamgr.kube.affinity import is_tolerated
 from hamgr.kube.nodes import FENCED, find_removal_taint, taints
 from hamgr.kube.objects import name_of
 
@@ -40,18 +41,3 @@ def explain_untolerated(node: Mapping[str, Any], tolerations: Sequence[Any]) -> 
         if counts and not is_tolerated(taint, tolerations):
             return f"node {name_of(node)} has the taint {taint.get('key')}:{taint['effect']}"
     return ""
-
-
-def is_tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
-    return any(isinstance(one, Mapping) and _tolerates(one, taint) for one in tolerations)
-
-
-def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
-    """As Kubernetes matches them (Toleration.ToleratesTaint): empty key and effect match every one."""
-    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
-        return False
-    if toleration.get("key") and toleration["key"] != taint.get("key"):
-        return False
-    if toleration.get("operator") == "Exists":
-        return True
-    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")

@@ -6,10 +6,12 @@ expressions of a term must all hold, an empty term matches nothing.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from hamgr.kube.objects import Obj, labels_of, name_of, namespace_of
+from hamgr.kube.objects import Obj, labels_of, name_of
+
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 def why_not_for_pod(spec: Mapping[str, Any], node: Obj) -> str:
@@ -19,7 +21,7 @@ def why_not_for_pod(spec: Mapping[str, Any], node: Obj) -> str:
         if labels_of(node).get(key) != value:
             return f"nodeSelector wants {key}={value}"
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
-    required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
+    required = affinity.get(REQUIRED)
     if not required or _any_term(required, node):
         return ""
     return f"required node affinity wants {_told(required)}"
@@ -33,16 +35,33 @@ def why_not_for_volume(pv: Mapping[str, Any], node: Obj) -> str:
     return f"PersistentVolume {name_of(pv)} is for nodes with {_told(required)}"
 
 
-def repels(pod: Obj, other: Obj) -> bool:
-    """Return whether the pod's required anti-affinity selects the other pod. Any namespaceSelector matches."""
-    affinity = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
-    for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
-        in_scope = "namespaceSelector" in term or namespace_of(other) in (term.get("namespaces") or [namespace_of(pod)])
-        if in_scope and (selector := term.get("labelSelector")) is not None:
-            has_labels = (selector.get("matchLabels") or {}).items() <= labels_of(other).items()
-            if has_labels and all(_holds(each, labels_of(other)) for each in selector.get("matchExpressions") or ()):
-                return True
-    return False
+def copy_node_rules(spec: Mapping[str, Any]) -> Obj:
+    """Return the parts of a pod spec that select nodes."""
+    rules = {key: spec[key] for key in ("nodeSelector", "tolerations") if spec.get(key)}
+    match spec:
+        case {"affinity": {"nodeAffinity": dict(affinity)}} if affinity.get(REQUIRED):
+            rules["affinity"] = {"nodeAffinity": {REQUIRED: affinity[REQUIRED]}}
+    return rules
+
+
+def matches_selector(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
+    has_labels = (selector.get("matchLabels") or {}).items() <= labels.items()
+    return has_labels and all(_holds(each, labels) for each in selector.get("matchExpressions") or ())
+
+
+def is_tolerated(taint: Mapping[str, Any], tolerations: Sequence[Any]) -> bool:
+    return any(isinstance(one, Mapping) and _tolerates(one, taint) for one in tolerations)
+
+
+def _tolerates(toleration: Mapping[str, Any], taint: Mapping[str, Any]) -> bool:
+    """As Kubernetes matches them (Toleration.ToleratesTaint): empty key and effect match every one."""
+    if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
+        return False
+    if toleration.get("key") and toleration["key"] != taint.get("key"):
+        return False
+    if toleration.get("operator") == "Exists":
+        return True
+    return bool(toleration.get("key")) and (toleration.get("value") or "") == (taint.get("value") or "")
 
 
 def _told(selector: Mapping[str, Any]) -> str:

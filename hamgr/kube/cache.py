@@ -4,7 +4,7 @@ No watch is trusted to be alive. Three things together bound the silence: TCP ke
 the API server each second (a hung one), and windows that the server has to end (a stream that was forgotten). What the
 cache says is a reason to act, never a proof: proofs are read from the API server itself.
 
-Of the pods, which may be thousands, only hamgr's own and the users of claims are kept.
+Of the pods, which may be thousands, only hamgr's own and the users of claims are kept whole.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import TypeVar
 import structlog
 
 from hamgr.backoff import doubled
+from hamgr.kube.census import Census
 from hamgr.kube.errors import Forbidden, Gone, KubeError, Unauthorized
 from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.nodes import boot_id
@@ -42,6 +43,7 @@ from hamgr.kube.objects import (
     namespace_of,
     revision_of,
 )
+from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.pods import node_of
 from hamgr.kube.volumes import attached_pv, claims_of
 
@@ -103,6 +105,7 @@ class Cache:
         label_selector: str = "",
     ) -> None:
         self.label_selector = label_selector
+        self.census = Census()
         self._kube = kube
         self._clock = clock
         self._probe_s = probe_s
@@ -211,6 +214,10 @@ class Cache:
             for (where, _), obj in found
             if (namespace is None or where == namespace) and (not wanted or wanted <= labels_of(obj).items())
         ]
+
+    def read_occupancy(self) -> Occupancy:
+        """Return what all pods take up on the nodes."""
+        return self.census.read_occupancy(self.list(NODE))
 
     def indexed(self, kind: Kind, of: str) -> tuple[Obj, ...]:
         """The pods of a resource, or the attachments of a PersistentVolume; do not change them."""
@@ -436,8 +443,12 @@ class _Reflector:
     def _list(self) -> None:
         asked_at = self._clock()
         listed: list[Obj] = []
+        counted: set[tuple[str, str]] = set()
         for page in self._kube.pages(self._path, label_selector=self._cache.label_selector):
             listed += map(_trimmed, filter(self._keeps, page.items))
+            counted.update(map(self._cache.census.note_pod, page.items) if self.kind is POD else ())
+        if self.kind is POD:
+            self._cache.census.keep_only(counted)
         present = {(namespace_of(obj), name_of(obj)) for obj in listed}
         vanished = [obj for key, obj in list(self.objects.items()) if key not in present]
         self._cache.apply(self, [(_VANISHED, obj) for obj in vanished])
@@ -466,7 +477,11 @@ class _Reflector:
                 for change, obj in stream:
                     self._is_current(self._clock())
                     self._revision = revision_of(obj) or self._revision
-                    if change in ("ADDED", "MODIFIED", "DELETED") and self._keeps(obj):
+                    if change not in ("ADDED", "MODIFIED", "DELETED"):
+                        continue
+                    if self.kind is POD:
+                        self._cache.census.note_pod(obj, deleted=change == "DELETED")
+                    if self._keeps(obj):
                         self._cache.apply(self, [(change, _trimmed(obj))])
             finally:
                 self.streaming = False

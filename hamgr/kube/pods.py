@@ -38,6 +38,9 @@ from hamgr.masking import READ, Mask
 SCHEDULER = "hamgr"
 """Whom our pods name as their scheduler: nobody serves it, so a pod stays inert until hamgr itself binds it."""
 
+ADMISSION = "hamgr.io/admission"
+"""The annotation of a pod that kube-scheduler binds instead, and the gate that keeps it inert until hamgr asks."""
+
 _DEFAULT_GRACE_S = 30
 _FINAL = ("Succeeded", "Failed")
 _BACK_OFF = re.compile(r"back-off (?:(\d+)m)?(\d+)s restarting")  # the kubelet's words, with Go's durations
@@ -333,8 +336,24 @@ def node_of(pod: Mapping[str, Any]) -> str:
 
 
 def is_unbound(pod: Mapping[str, Any]) -> bool:
-    """Made by hamgr and not bound to its node yet: it is inert, and whoever made it may have died or been deposed."""
-    return not node_of(pod) and (pod.get("spec") or {}).get("schedulerName") == SCHEDULER
+    """Made by hamgr and not bound to its node yet: whoever made it may have died or been deposed."""
+    return awaits_scheduler(pod) or (not node_of(pod) and (pod.get("spec") or {}).get("schedulerName") == SCHEDULER)
+
+
+def awaits_scheduler(pod: Mapping[str, Any]) -> bool:
+    """Return whether hamgr has left the binding to kube-scheduler, which may do it at any moment."""
+    return not node_of(pod) and ADMISSION in annotations_of(pod)
+
+
+def explain_unschedulable(pod: Mapping[str, Any]) -> str:
+    """Return kube-scheduler's reason for not binding the pod, or ""."""
+    scheduled = _condition(pod, "PodScheduled")
+    return f"kube-scheduler says: {scheduled.get('message')}" if scheduled.get("reason") == "Unschedulable" else ""
+
+
+def lacked_room(pod: Mapping[str, Any]) -> bool:
+    """Return whether its kubelet has rejected the pod because of the node's other pods."""
+    return is_rejected(pod) and str(pod["status"]["reason"]).startswith(("OutOf", "NodePorts"))
 
 
 def address_of(pod: Mapping[str, Any]) -> str:

@@ -1,14 +1,15 @@
-"""Estimates whether a node has room for a pod. kube-scheduler decides; this only tells whether to expect a wait."""
+"""Estimates whether a lost node's protected pods fit elsewhere, to tell whether their replacements would wait."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from hamgr.kube.affinity import repels
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import NODE, Obj, listed_in, name_of
+from hamgr.kube.objects import NODE, Obj
+from hamgr.kube.occupancy import read_allocatable
+from hamgr.kube.occupants import Occupant
+from hamgr.kube.pod_rules import selects
 from hamgr.kube.pods import has_ended, on_node
 
 
@@ -39,34 +40,13 @@ class Room:
 
 def explain_misfit(pod: Obj, node: Obj, neighbors: Sequence[Obj]) -> str:
     """Return why the pod does not fit beside the node's pods, or ""."""
-    for other in neighbors:
-        if repels(pod, other) or repels(other, pod):
-            return f"anti-affinity with pod {name_of(other)}"
-    free = _parse_amounts((node.get("status") or {}).get("allocatable"))
-    for other in neighbors:
-        free -= _sum_requests(other)
-    lacking = sorted(_sum_requests(pod) - free)
+    wanted, free = Occupant.of(pod), read_allocatable(node)
+    for other in map(Occupant.of, neighbors):
+        pairs = ((wanted, other), (other, wanted))
+        if any(
+            selects(term, author, target, in_doubt=True) for author, target in pairs for term in author.anti_affinity
+        ):
+            return f"anti-affinity with pod {other.name}"
+        free.subtract(other.requests)
+    lacking = sorted(name for name, amount in wanted.requests.items() if amount > free[name])
     return f"not enough {', '.join(lacking)}" if lacking else ""
-
-
-def _sum_requests(pod: Obj) -> Counter[str]:
-    def requests(part: Obj) -> Counter[str]:
-        return _parse_amounts((part.get("resources") or {}).get("requests"))
-
-    spec = pod["spec"]
-    initializers = listed_in(spec, "initContainers")
-    sidecars = [each for each in initializers if each.get("restartPolicy") == "Always"]
-    total = sum(map(requests, (*listed_in(spec, "containers"), *sidecars)), _parse_amounts({"pods": 1}))
-    for each in (spec, *initializers):
-        total |= requests(each)
-    return total + _parse_amounts(spec.get("overhead"))
-
-
-def _parse_amounts(quantities: Obj | None) -> Counter[str]:
-    """Return each quantity in thousandths."""
-    from kubernetes.utils.quantity import parse_quantity  # slow to import, and most commands do not need it
-
-    given = quantities or {}
-    return Counter(
-        {name: int(amount * 1000) for name, amount in zip(given, map(parse_quantity, given.values()), strict=True)}
-    )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from hamgr.cluster.taints import explain_taints, is_tolerated
+from hamgr.cluster.taints import explain_taints
 from hamgr.fencer import obstacles
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.levels import manual
@@ -13,7 +13,7 @@ from hamgr.fencer.observe import attachment_seen
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Protected
 from hamgr.fencer.topology import FencingConfig, LevelConfig
-from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
+from hamgr.kube.affinity import is_tolerated, why_not_for_pod, why_not_for_volume
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.fence_taint import FENCE_TAINT
