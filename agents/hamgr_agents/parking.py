@@ -1,13 +1,11 @@
-"""Where a pod may wait for its disk: only while that is held elsewhere, or it would just start, and while
-nothing that is to run needs its room."""
+"""Where a pod may wait for its disk: only while that is held elsewhere, or it would just start."""
 
 from __future__ import annotations
 
-from hamgr.executor.agent import ActionContext
+from hamgr.agent import ActionContext
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import LABEL_CLUSTER, NODE, POD, Obj, instance_of, is_terminating
+from hamgr.kube.objects import NODE, Obj
 from hamgr.kube.parked import is_known_to_controller, why_it_cannot_wait
-from hamgr.kube.pods import has_ended, is_parked, is_ready, is_rejected, node_of
 from hamgr.kube.volumes import (
     Attachment,
     UnusableVolume,
@@ -21,8 +19,6 @@ from hamgr.kube.volumes import (
     note_not_attached,
 )
 from hamgr_agents.observation import access, ask_for, dead_mount, modes_of, volume_behind
-
-_OUT_OF = "OutOf"  # and the resource: a kubelet's reason for a pod that does not fit
 
 
 def why_not_park(ctx: ActionContext, wanted: Obj) -> str:
@@ -111,27 +107,3 @@ def let_it_wait(ctx: ActionContext, wanted: Obj) -> str:
             return dead_mount(ctx, volume)
         (note_let_go if unmounted else note_not_attached)(kube, node, volume)
     return ""
-
-
-def standby_in_the_way(ctx: ActionContext, rejected: Obj) -> Obj | None:
-    """A standby that has room on this node which a pod was refused for lack of; None: there is none. Raises KubeError.
-
-    Only of a resource that serves elsewhere: any other may be about to start here. It loses some seconds of a failover
-    that may never come, while this one is down.
-    """
-    reason = str(rejected["status"].get("reason"))
-    if not (is_rejected(rejected) and reason.startswith(_OUT_OF)):
-        return None
-    path, ours = POD.collection(ctx.text("namespace")), f"{LABEL_CLUSTER}={ctx.cluster}"
-    pods = [pod for pod in access(ctx).kube.list(path, label_selector=ours).items if not is_terminating(pod)]
-    serving = {instance_of(pod) for pod in pods if is_ready(pod)}
-    here = (pod for pod in pods if node_of(pod) == ctx.node and is_parked(pod) and not has_ended(pod))
-    lacking = reason.removeprefix(_OUT_OF)
-    return next((pod for pod in here if instance_of(pod) in serving and _takes(pod, lacking)), None)
-
-
-def _takes(pod: Obj, resource: str) -> bool:
-    """Whether it counts against a node's `pods`, `cpu`, `memory`, ..."""
-    containers = [*(pod["spec"].get("initContainers") or []), *pod["spec"]["containers"]]
-    amounts = ((c.get("resources") or {}).get(kind) or {} for c in containers for kind in ("requests", "limits"))
-    return resource == "pods" or any(resource in each for each in amounts)

@@ -28,6 +28,7 @@ from hamgr.kube.objects import (
     name_of,
     pod_name,
 )
+from hamgr.kube.occupants import NOT_OURS
 from hamgr.kube.pods import SCHEDULER
 from hamgr.kube.template_text import load_template
 from hamgr.kube.volumes import before_scaling, claims_of_set, pod_of_set
@@ -169,8 +170,7 @@ def workload_template(
 
 def _repel_own_pods(spec: Obj, selector: Obj) -> None:
     """Keep the workload's own pods off this pod's node, where they could mount its disk if the gate were dropped."""
-    not_ours = {"key": LABEL_CLUSTER, "operator": "DoesNotExist"}
-    theirs = selector | {"matchExpressions": [*(selector.get("matchExpressions") or []), not_ours]}
+    theirs = selector | {"matchExpressions": [*(selector.get("matchExpressions") or []), dict(NOT_OURS)]}
     rules = spec.setdefault("affinity", {}).setdefault("podAntiAffinity", {})
     required = rules.setdefault("requiredDuringSchedulingIgnoredDuringExecution", [])
     required.append({"labelSelector": theirs, "topologyKey": "kubernetes.io/hostname"})

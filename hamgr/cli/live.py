@@ -18,7 +18,6 @@ from hamgr.cli.cluster_file import parse_cluster_file
 from hamgr.cli.configured import FILE, ORDERED
 from hamgr.cli.exits import CommandError
 from hamgr.cli.last_status import last_status
-from hamgr.cluster.bars import bar_id
 from hamgr.cluster.default_file import make_default_text
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.overrides import Overrides
@@ -136,9 +135,7 @@ class Live:
 
     def found(self) -> dict[str, str]:
         """Why hamgr has made constraints of its own, by their ids: what it has found in Kubernetes."""
-        bars = self.state.bars.items()
-        barred = {bar_id(name, node): why for name, nodes in bars for node, why in nodes.items()}
-        return barred | {rule.id: rule.why for rule in self.state.rules}
+        return {rule.id: rule.why for rule in self.state.rules}
 
     def require_resource(self, name: str, *, instances: bool = False) -> None:
         """Raises CommandError when there is no such resource. instances: one of a set (`mariadb:1`) will do, too."""

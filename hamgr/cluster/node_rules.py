@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -9,6 +10,9 @@ WAITS = "waits"
 SHARED = "shared"  # its disk is another resource's
 CORDONED = "cordoned"  # or tainted for removal by an autoscaler
 EVACUATED = "evacuated"  # unlike the other bans, it also moves what runs well
+MISMATCH = "hamgr-cannot-run"  # the template or a disk selects other nodes
+CROWDED = "hamgr-does-not-fit"  # other pods are in the way, by a forecast
+REJECTED = "hamgr-not-admitted"  # Kubernetes has just rejected a pod there
 TAINTED = "tainted"
 ABSENT = "absent"
 NO_DRIVER = "no-driver"
@@ -19,6 +23,9 @@ BEING_FENCED = "being-fenced"
 CLOSED = "closed"  # it keeps nothing off that node, and tells that something else does (`spread`)
 INCOMPLETE = "incomplete"  # only a part of the clone instance that it must be with can run there
 NO_FENCE = "no-fence"  # no ban: a failure there blocks the resource and does not fence the node
+
+SHOWN_AS_BANS = (MISMATCH, CROWDED, REJECTED)
+"""These last, so the status lists them with the cluster file's bans, and no failover is expected to such a node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,3 +50,8 @@ class NodeRule:
     @property
     def id(self) -> str:
         return f"{self.code}-{self.resource}-on-{self.node}"
+
+
+def read_bars(bars: Mapping[str, Mapping[str, str]]) -> tuple[NodeRule, ...]:
+    """Return the `MISMATCH` rules from their stored form, `{RESOURCE: {NODE: why}}`."""
+    return tuple(NodeRule(MISMATCH, name, node, why) for name, nodes in bars.items() for node, why in nodes.items())

@@ -1,19 +1,18 @@
-"""The pod specs of resources as far as they are known: the claims in them, the nodes that they bar. Pure."""
+"""The pod specs of resources as far as they are known, and the claims in them. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from hamgr.cib.instances import number_of
-from hamgr.cib.model import Cib, Primitive
-from hamgr.cluster.bars import Bars
+from hamgr.cib.instances import base_of, number_of
+from hamgr.cib.model import Primitive
 from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.templates import spec_in
-from hamgr.cluster.tree import primitives
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import Agents
-from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.objects import Obj, listed_in, name_of
+from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.volumes import claims_among, claims_of_set
 
 Source = tuple[str, str]
@@ -66,34 +65,15 @@ def _mounted(primitive: Primitive, workloads: Mapping[Source, Obj]) -> Iterator[
     return claims_among(listed_in(pod_spec(primitive, workloads), "volumes"))
 
 
-def find_barred_nodes(spec: Mapping[str, Any], disks: Sequence[Obj], nodes: Mapping[str, Obj]) -> dict[str, str]:
-    """Return the nodes that a pod spec or its PersistentVolumes exclude, each with the reason."""
-    found = {}
-    for name, node in nodes.items():
-        barriers = (why_not_for_volume(disk, node) for disk in disks)
-        if why := why_not_for_pod(spec, node) or next(filter(None, barriers), ""):
+def find_obstacles(
+    occupancy: Occupancy, cluster: str, configured: Configured, *, parked: bool = False
+) -> dict[str, dict[str, str]]:
+    """Return for each instance the nodes on which other pods are in its way. Anonymous clones have no forecast."""
+    nodes, found = [node.name for node in configured.cib.nodes if node.name in occupancy.nodes], {}
+    for name, primitive in configured.primitives.items() if nodes else ():
+        owner = cluster, holdings_of(primitive).namespace, name
+        if configured.unique.get(base_of(name), True) and (
+            why := occupancy.find_obstacles(owner, nodes, parked=parked)
+        ):
             found[name] = why
-    return found
-
-
-def find_bars(
-    cib: Cib,
-    nodes: Mapping[str, Obj],
-    volumes: Mapping[tuple[str, str], Obj],
-    workloads: Mapping[Source, Obj],
-    stays: Callable[[str, str], bool],
-    agents: Agents,
-) -> Bars:
-    """Which resource cannot be on which node, and why; one that runs there can.
-
-    nodes: the Node objects that there are. volumes: the PersistentVolume of each bound claim. stays: whether a resource
-    does so on a node; asked only where something speaks against that.
-    """
-    found: dict[str, dict[str, str]] = {}
-    for primitive in primitives(cib):
-        spec = pod_spec(primitive, workloads)
-        disks = [volumes[claim] for claim in claims_used(primitive, workloads, agents) if claim in volumes]
-        for name, why in find_barred_nodes(spec, disks, nodes).items():
-            if not stays(primitive.id, name):
-                found.setdefault(primitive.id, {})[name] = why
     return found

@@ -17,10 +17,9 @@ from hamgr.cib import history
 from hamgr.cib.model import Cib, NodeState
 from hamgr.cib.typed import checked
 from hamgr.cluster import homes
-from hamgr.cluster.bars import Bars
 from hamgr.cluster.homes import HOMES, Homes
 from hamgr.cluster.membership import MembershipState
-from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.node_rules import MISMATCH, NodeRule, read_bars
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
 from hamgr.cluster.removal import leaving
@@ -124,7 +123,6 @@ class ClusterState:
         self._overrides = Overrides()
         self.unusable: dict[str, str] = {}  # keys that could not be read, and why
         self._rules: tuple[NodeRule, ...] = ()
-        self._bars: Bars = {}
         self._homes: Homes = frozenset()
         self.storage_samples: Samples = {}
         self._config_owner = ""
@@ -136,7 +134,7 @@ class ClusterState:
     def load(self, snapshot: Snapshot) -> None:
         """Take over what earlier leaders wrote; unreadable entries are named in the log and count as absent."""
         self._states, self._standing, self._settled_fence, self._configured = {}, {}, {}, {}
-        self.unusable = {}
+        self.unusable, self._rules = {}, ()
         for key, value in sorted(snapshot.values.items()):
             try:
                 if key == META:
@@ -144,9 +142,9 @@ class ClusterState:
                 elif key == OVERRIDES:
                     self._overrides = Overrides.from_json(value)
                 elif key == NODE_RULES:
-                    self._rules = tuple(NodeRule.from_json(entry) for entry in _expect(value, list))
+                    self._rules += tuple(NodeRule.from_json(entry) for entry in _expect(value, list))
                 elif key == BARS:
-                    self._bars = {rsc: _texts(nodes) for rsc, nodes in _expect(value, dict).items()}
+                    self._rules += read_bars({rsc: _texts(nodes) for rsc, nodes in _expect(value, dict).items()})
                 elif key == CONFIG_OWNER:
                     self._config_owner = _expect(value, str)
                 elif key == STORAGE_TIMES:
@@ -236,11 +234,6 @@ class ClusterState:
         return self._transition
 
     @property
-    def bars(self) -> Bars:
-        """The nodes that resources cannot be on, by the objects of Kubernetes."""
-        return self._bars
-
-    @property
     def homes(self) -> Homes:
         """Where pods of ours can be, by this configuration and by earlier ones."""
         return self._homes
@@ -258,11 +251,11 @@ class ClusterState:
     def records(self) -> Records:
         """An immutable copy: the same object until something changes."""
         tables = (self._states, self._standing, self._configured)
-        parts = (self._overrides, self._bars, self._rules, *(x for table in tables for x in (*table, *table.values())))
+        parts = (self._overrides, self._rules, *(x for table in tables for x in (*table, *table.values())))
         made_of, records = self._records
         if len(made_of) != len(parts) or not all(map(is_, made_of, parts)):
             records = Records(
-                dict(self._states), self.memberships, dict(self._configured), self._overrides, self._bars, self._rules
+                dict(self._states), self.memberships, dict(self._configured), self._overrides, self._rules
             )
             self._records = parts, records
         return records
@@ -345,13 +338,10 @@ class ClusterState:
     def set_rules(self, rules: tuple[NodeRule, ...]) -> None:
         """Replace where resources are not started for the time being."""
         if rules != self._rules:
-            self._rules = rules
-            self._journal.put(NODE_RULES, [rule.to_json() for rule in rules])
-
-    def set_bars(self, bars: Bars) -> None:
-        """Take over which nodes resources cannot be on."""
-        self._bars = bars
-        self._journal.put(BARS, {resource: dict(nodes) for resource, nodes in bars.items()})
+            before, self._rules = _store_rules(self._rules), rules
+            for key, value in _store_rules(rules).items():
+                if value != before[key]:
+                    self._journal.put(key, value)
 
     def set_storage_samples(self, samples: Samples) -> None:
         self.storage_samples = samples
@@ -428,3 +418,11 @@ def _is_counter(value: object) -> TypeGuard[int]:
 
 def _history_key(node: str, resource: str) -> str:
     return f"{HISTORY}{node}/{resource}"
+
+
+def _store_rules(rules: tuple[NodeRule, ...]) -> dict[str, Any]:
+    """Return the values of the two keys in which every release expects them."""
+    bars: dict[str, dict[str, str]] = {}
+    for rule in (each for each in rules if each.code == MISMATCH):
+        bars.setdefault(rule.resource, {})[rule.node] = rule.why
+    return {BARS: bars, NODE_RULES: [rule.to_json() for rule in rules if rule.code != MISMATCH]}

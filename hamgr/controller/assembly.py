@@ -27,6 +27,7 @@ from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.records import FenceRecord
+from hamgr.kube.occupancy import Occupancy
 from hamgr.store.eventlog import EventLog
 from hamgr.store.leadership import Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
@@ -111,6 +112,7 @@ def assemble(
         now=deps.now,
         wake=wake,
         catalog=deps.catalog,
+        read_occupancy=Occupancy if deps.cache is None else deps.cache.read_occupancy,
     )
     link = ExecutorLink(parts, deps.store, leadership, lambda *changed: post(StoreChanged(*changed)))
     background.closing.callback(link.close)

@@ -293,7 +293,7 @@ class Leader:
         self._device_reports.advance()
         self.waiting.ask()
         self.start_checks.advance()
-        self._gatherer.look_at_nodes()
+        self._gatherer.watch_facts()
         effects, self._postponed = self._postponed, []
         if self._transitions.run is not None:
             if self._scheduling.is_overdue(self._transitions.run):

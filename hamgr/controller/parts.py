@@ -16,6 +16,7 @@ from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.executor.registry import Registry
+from hamgr.kube.occupancy import Occupancy
 from hamgr.protection.catalog import Catalog
 
 
@@ -44,3 +45,4 @@ class Parts:
     executors: Executors = field(default_factory=Executors)
     sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`
     catalog: Catalog | None = None  # of protected workloads
+    read_occupancy: Callable[[], Occupancy] = Occupancy

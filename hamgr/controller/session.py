@@ -477,7 +477,6 @@ class LeaderSession:
         if (entry := snapshot.entries.get(CONFIG)) is not None and entry.mod_revision != self._config_revision:
             self._configure(snapshot)
             self._parts.transitions.note_configuration()
-            self._disk_care.note_configuration()
             self._reporter.expedite()
 
     def _configure(self, snapshot: Snapshot) -> None:

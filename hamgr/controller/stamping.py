@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import delete_gracefully, is_unbound
+from hamgr.kube.pods import awaits_scheduler, delete_gracefully, is_unbound
 from hamgr.kube.volumes import attached_pv, claims_of
 
 _WORKERS = 16
@@ -183,7 +183,9 @@ class _Work:
             stamped = self.kube.patch_merge(path, body)
             if kind is POD and is_unbound(stamped):
                 delete_gracefully(self.kube, stamped)
-        except (NotFound, Conflict):  # gone, or replaced since it was listed: by nobody who acts for us
+        except (NotFound, Conflict) as error:  # gone, or replaced since it was listed: by nobody who acts for us
+            if kind is POD and awaits_scheduler(obj):  # or kube-scheduler has written to it, and may still bind it
+                raise Unavailable(0, "Stale", error.message) from error
             return ""
         except Unavailable:
             raise

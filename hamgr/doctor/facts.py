@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
+from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cluster.footprint import holdings_of
-from hamgr.cluster.pod_specs import Source, claims_used, pod_spec
-from hamgr.cluster.taints import explain_taints
-from hamgr.cluster.tree import primitives
+from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.pod_specs import Source, claims_used
+from hamgr.cluster.records import Records
+from hamgr.cluster.tree import Configured, primitives, tree
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.kube.affinity import why_not_for_pod, why_not_for_volume
 from hamgr.kube.attachers import NAMESPACE, RIGHT_TO_REPLACE, is_replaceable, list_attachers
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, NotFound
@@ -31,6 +32,10 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.rights import Right, find_missing, list_failover_rights
+from hamgr.planner import facts as planner
+from hamgr.planner.eligibility.filters import run_filters
+from hamgr.planner.eligibility.situation import Situation
+from hamgr.planner.snapshot import Activity, Snapshot
 from hamgr.store.config import StoreConfig
 
 _BUDGET = Kind("PodDisruptionBudget", "/apis/policy/v1", "poddisruptionbudgets")
@@ -91,6 +96,7 @@ class Facts(DaemonFacts):
     cache: Cache
     workloads: Mapping[Source, Obj]
     survey: Survey
+    obstacles: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # as in the planner's facts
 
     @cached_property
     def applications(self) -> list[Primitive]:
@@ -107,12 +113,26 @@ class Facts(DaemonFacts):
 
     def judge_nodes(self, primitive: Primitive) -> dict[str, str]:
         """Return for each configured node why Kubernetes could not run the resource there, or ""."""
-        spec, volumes = pod_spec(primitive, self.workloads), self.find_volumes(primitive).values()
+        top = next(top.id for top in self.cib.resources if any(one.id == base_of(primitive.id) for one in tree(top)))
+        judged = {
+            node.name: "" if ready(self.cache.get(NODE, node.name) or {}) else "not Ready" for node in self.cib.nodes
+        }
+        for rule in self._exclusions:
+            if rule.resource in (primitive.id, top) and judged.get(rule.node) == "":
+                judged[rule.node] = rule.why
+        return judged
 
-        def judge(node: Obj | None) -> str:
-            if node is None or not ready(node):
-                return "not Ready"
-            reasons = (why_not_for_pod(spec, node), *(why_not_for_volume(pv, node) for pv in volumes))
-            return next(filter(None, reasons), explain_taints(node, listed_in(spec, "tolerations")))
-
-        return {node.name: judge(self.cache.get(NODE, node.name)) for node in self.cib.nodes}
+    @cached_property
+    def _exclusions(self) -> tuple[NodeRule, ...]:
+        """What the planner's filters would say if nothing ran yet."""
+        configured, claims = Configured.of(replace(self.cib, node_states=())), dict[str, planner.ClaimFacts]()
+        for primitive in self.applications:
+            claims |= {name: planner.ClaimFacts.of(None, pv) for name, pv in self.find_volumes(primitive).items()}
+        facts = planner.Facts(
+            nodes={node.name: planner.NodeFacts.of(self.cache.get(NODE, node.name)) for node in self.cib.nodes},
+            workloads={"/".join(source): workload for source, workload in self.workloads.items()},
+            claims=claims,
+            obstacles=self.obstacles,
+        )
+        snapshot = Snapshot(configured, self.file.agents, Records(), Activity(facts=facts), leader="", now=0)
+        return run_filters(Situation(snapshot, facts, configured.cib))

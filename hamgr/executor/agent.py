@@ -47,6 +47,7 @@ class ActionResult:
     ``failover``: of a promotion that could not ask the old primary: `old_primary.name_failover`. Then ``has_all`` is
     confirmed only when an `OldPrimary` of that name reports no transactions.
     ``ended_sessions``: of a demotion: the clients that it disconnected, which `hamgr switchover` prints.
+    ``only_here``: of a start that waits: only this node cannot take the resource for now, so another one is tried.
     """
 
     rc: Ocf
@@ -59,6 +60,7 @@ class ActionResult:
     not_its_own: bool = False
     failover: str = ""
     ended_sessions: EndedSessions | None = None
+    only_here: bool = False
 
 
 CHECK_START = "check-start"  # the action that is asked before a voluntary stop

@@ -693,6 +693,7 @@ class Executor:
                 has_all=result.has_all,
                 failover=result.failover,
                 ended_sessions=result.ended_sessions and result.ended_sessions.mask_clients(READ.masked),
+                only_here=result.only_here,
                 not_its_own=result.not_its_own,
                 before_at=run.before_at,
             )

@@ -67,3 +67,4 @@ class OpResult:
     not_its_own: bool = False  # the same
     failover: str = ""  # the same
     ended_sessions: EndedSessions | None = None  # the same
+    only_here: bool = False  # the same

@@ -137,10 +137,8 @@ def test_a_missing_secret_is_waited_for_then_a_full_node_is_passed_over_and_othe
         live.wait(lambda: live.resource("needy").role == "Started" and live.status().transition is None)
         live.wait(lambda: not any(warning.startswith("needy waits") for warning in live.status().warnings))
         assert live.resource("needy").nodes[0] != "n3"
-        (failed,) = [entry for entry in live.status().failed if entry.resource == "needy"]
-        assert (failed.node, failed.task) == ("n3", "start")
-        assert "pod needy-n3 was rejected by its kubelet (OutOfcpu): Node didn't have enough resource" in failed.reason
-        assert "needy may not run on n3 any more: needy start failed on n3 (pod needy-n3 was" in live.said()[1]
+        assert "needy" not in {failed.resource for failed in live.status().failed}
+        assert "not enough cpu" in " ".join(live.hamgr("why", "needy").stdout.split())
     finally:
         live.apply()
         live.request("delete", "/api/v1/namespaces/default/pods/greedy")

@@ -8,8 +8,8 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import ClassVar
 
-from hamgr.executor.agent import PREVIEW, ActionContext, ActionResult, Agent
-from hamgr.executor.ocf import Ocf
+from hamgr.agent import ActionContext, ActionResult, Agent, Ocf
+from hamgr.executor.agent import PREVIEW
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import (
     ANNOTATION_LENT,
@@ -23,7 +23,16 @@ from hamgr.kube.objects import (
     pod_name,
     revision_of,
 )
-from hamgr.kube.pods import PodState, bind, delete_gracefully, is_ours, is_parked, is_unbound, judge_pod
+from hamgr.kube.pods import (
+    PodState,
+    awaits_scheduler,
+    bind,
+    delete_gracefully,
+    is_ours,
+    is_parked,
+    is_unbound,
+    judge_pod,
+)
 from hamgr.kube.volumes import claims_of
 from hamgr_agents.monitoring import Answer, Patience
 from hamgr_agents.next_start import NextStart
@@ -38,6 +47,7 @@ from hamgr_agents.pod_template import (
     simple_template,
     workload_template,
 )
+from hamgr_agents.scheduling import Admission, needs_scheduler, prepare_for_scheduler
 from hamgr_agents.slow_start import find_work_to_finish
 
 UNCONFIRMED = "removed without its kubelet's confirmation"
@@ -60,13 +70,18 @@ class PodBase(Agent):
         return is_unbound(pod) and is_ours(pod, ctx.cluster, ctx.name)
 
     def _place(self, ctx: ActionContext, wanted: Obj, leftover: Obj | None) -> Obj:
-        """Create the pod, inert, then bind it to this node: by the second request alone it may start, and that one is
-        void as soon as the next leader has touched the pod. Raises AlreadyExists, Conflict, ..."""
+        """Create the pod, inert, then bind it or hand it to kube-scheduler. Only the second request lets it start, and
+        that is void once the next leader has touched the pod. Raises NotAdmitted, AlreadyExists, Conflict, ..."""
         via = access(ctx)
         if leftover is not None:
             delete_gracefully(via.kube, leftover)
+        if needs_scheduler(ctx, wanted):
+            wanted = prepare_for_scheduler(ctx, wanted)
         created = via.kube.post(POD.collection(ctx.text("namespace")), wanted)
-        bind(via.kube, created, ctx.node)
+        if awaits_scheduler(wanted):
+            Admission(ctx, created).wait()
+        else:
+            bind(via.kube, created, ctx.node)
         return created
 
     def serving_port(self, ctx: ActionContext) -> int | None:

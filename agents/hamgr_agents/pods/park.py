@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import contextlib
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.agent import ActionContext, ActionResult, Ocf
 from hamgr.kube.errors import AlreadyExists, Conflict, KubeError
 from hamgr.kube.objects import ANNOTATION_PARKED, Obj, annotations_of, is_terminating, name_of, pod_name
 from hamgr.kube.parked import GRACE_S, why_refused
@@ -15,6 +14,7 @@ from hamgr_agents.observation import access
 from hamgr_agents.parking import let_it_wait, why_misled, why_not_park
 from hamgr_agents.pod_template import TemplateError, parked
 from hamgr_agents.pods.base import PodBase, is_outdated
+from hamgr_agents.scheduling import NotAdmitted, explain_misfit
 
 
 class PodParking(PodBase):
@@ -41,9 +41,12 @@ class PodParking(PodBase):
                 _delete_parked(ctx, existing)
             return ActionResult(Ocf.OK, refused or judge_pod(existing).why)
         try:
-            if refusal := why_not_park(ctx, wanted) or why_it_may_start(ctx) or let_it_wait(ctx, wanted):
+            refusal = why_not_park(ctx, wanted) or explain_misfit(ctx, parked(wanted))
+            if refusal := refusal or why_it_may_start(ctx) or let_it_wait(ctx, wanted):
                 return ActionResult(Ocf.ERR_GENERIC, f"pod {name_of(wanted)} is not parked: {refusal}")
             self._place(ctx, parked(wanted), leftover)
+        except NotAdmitted as error:
+            return ActionResult(Ocf.ERR_GENERIC, str(error))
         except (AlreadyExists, Conflict):
             pass  # tried again later
         except KubeError:

@@ -7,8 +7,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from hamgr.executor.agent import PLANNED_STOP, STILL_CONFIGURED, ActionContext, ActionResult, ActionTimeout
-from hamgr.executor.ocf import Ocf
+from hamgr.agent import ActionContext, ActionResult, ActionTimeout, Ocf
+from hamgr.executor.agent import PLANNED_STOP, STILL_CONFIGURED
 from hamgr.executor.sets import MISCONFIGURED, UNSTARTABLE
 from hamgr.kube.affinity import why_not_for_pod
 from hamgr.kube.downgrades import explain_hold, find_downgrades
@@ -122,7 +122,7 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
                 or not _is_made_of(last, new)
                 or not has_run_image(last, self.wanted(_pin(ctx, new)), images)
             ):
-                if not result.waiting:
+                if not result.waiting or result.only_here:
                     self._reject(ctx, new, result.reason)
                     return None
                 _update(ctx, irreversible=False)

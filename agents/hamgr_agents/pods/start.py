@@ -6,10 +6,8 @@ import contextlib
 import threading
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from math import inf
 
-from hamgr.executor.agent import ActionContext, ActionResult
-from hamgr.executor.ocf import Ocf
+from hamgr.agent import ActionContext, ActionResult, Ocf
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
@@ -28,22 +26,24 @@ from hamgr.kube.objects import (
     labels_of,
     name_of,
     namespace_of,
+    pod_name,
     revision_of,
     uid_of,
 )
 from hamgr.kube.pods import (
     Judgment,
     PodState,
+    awaits_scheduler,
     delete_gracefully,
     find,
     has_run,
     is_ours,
-    is_over,
     is_parked,
     is_ready,
     is_stopped,
     is_unbound,
     judge_pod,
+    lacked_room,
     node_of,
     of_resource,
     unready_run,
@@ -66,15 +66,13 @@ from hamgr_agents.observation import (
     volume_behind,
     waiting,
 )
-from hamgr_agents.parking import standby_in_the_way
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere
 from hamgr_agents.pods.base import PodBase, is_outdated_parked_pod, wait_for_kubelet
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
+from hamgr_agents.scheduling import NotAdmitted, explain_misfit, prepare_for_scheduler
 from hamgr_agents.slow_start import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 
 _PROGRESS_CHECK_S = 10.0
-_ROOM_WITHIN_S = 10.0
-_ROOM_S = 0.2  # between two looks at a standby that is on its way out
 _ASK_AGAIN_S = 0.2  # an application that is starting
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _ON_ITS_WAY = (PodState.STARTING, PodState.UNREADY, PodState.READY)
@@ -85,16 +83,15 @@ _ANY_REVISION = {"resourceVersion": "", "managedFields": None}  # what a report 
 class _StartState:
     """What a start has come to. made: UIDs of the pods that it has created. full: which disk is, for a pod that had to
     go for it. crashed_at: when its containers were first seen to end by themselves, in monotonic seconds.
-    last_resort: the node was chosen though its kubelet does not work, so no other can have it. displaced: the
-    standby that it has sent away for its room, until that is gone; room_by: when it gives that up. taken: the UID of
+    last_resort: the node was chosen though its kubelet does not work, so no other can have it. lacked_room: the
+    kubelet has rejected a pod for that. taken: the UID of
     the pod whose readiness is all that is left to wait for; was_coming_up: there has been such a one."""
 
     made: set[str] = field(default_factory=set)
     full: str = ""
     crashed_at: float = 0.0
     last_resort: bool = False
-    displaced: Obj | None = None
-    room_by: float = inf
+    lacked_room: bool = False
     taken: str = ""
     was_coming_up: bool = False
 
@@ -148,6 +145,8 @@ class PodStart(PodBase):
             except (Forbidden, NotFound) as error:
                 # A quota, an admission policy, a ServiceAccount or namespace that is not there (yet, or again).
                 return waiting(f"pod {name_of(wanted)} cannot be created: {error.message}")
+            except NotAdmitted as error:
+                return ActionResult(Ocf.ERR_GENERIC, str(error), waiting=True, only_here=True)
             except Invalid as error:
                 return ActionResult(Ocf.ERR_CONFIGURED, f"pod {name_of(wanted)} cannot be created: {error.message}")
 
@@ -179,7 +178,7 @@ class PodStart(PodBase):
         wanted = self._wanted_or_why_not(ctx)
         if isinstance(wanted, ActionResult):
             return ActionResult(Ocf.ERR_GENERIC, wanted.reason)
-        if obstacle := self._missing(ctx, wanted) or find_refusal(ctx, wanted):
+        if obstacle := self._missing(ctx, wanted) or find_refusal(ctx, wanted) or explain_misfit(ctx, wanted):
             self._next_start.recheck(ctx.name)
             return ActionResult(Ocf.ERR_GENERIC, obstacle)
         return ActionResult(Ocf.OK)
@@ -210,8 +209,9 @@ class PodStart(PodBase):
             why = f"an earlier pod {name} is still being stopped"  # the watch tells of its end
             return wait_for_kubelet(ctx, why, self.recheck_s, anyway=begun.last_resort)
         if judged.state is PodState.ENDED and uid_of(pod) in begun.made:
-            # Without more room another one would fare no better here.
-            return self._make_room(ctx, pod, begun) or ActionResult(Ocf.ERR_GENERIC, judged.why)
+            if lacked_room(pod):
+                return self._retry_by_scheduler(ctx, pod, begun)
+            return ActionResult(Ocf.ERR_GENERIC, judged.why)
         is_superseded = annotations_of(pod).get(ANNOTATION_LENT) not in (
             None,
             annotations_of(wanted).get(ANNOTATION_LENT),
@@ -237,26 +237,13 @@ class PodStart(PodBase):
         begun.taken, begun.was_coming_up = uid_of(pod), True
         return self._progress(ctx, pod, judged)
 
-    def _make_room(self, ctx: ActionContext, pod: Obj, begun: _StartState) -> Due | None:
-        """A step towards another try of a pod that has ended at once; None: no standby is in its way, or it
-        takes too long: they are parked anew meanwhile, and another node may have room."""
-        kube = access(ctx).kube
-        begun.room_by = min(begun.room_by, ctx.clock() + _ROOM_WITHIN_S)
-        if ctx.clock() >= begun.room_by or no_kubelet(ctx):
-            return None
-        if begun.displaced is None:
-            if (standby := standby_in_the_way(ctx, pod)) is None:
-                return None
-            delete_gracefully(kube, standby)
-            ctx.log.warning("standby_displaced", pod=name_of(standby), why=judge_pod(pod).why)
-            begun.displaced = standby
-        name = name_of(begun.displaced)
-        left = find(kube, name, ctx.text("namespace"))
-        if left is None or uid_of(left) != uid_of(begun.displaced) or is_over(left):
-            delete_gracefully(kube, pod)
-            begun.made.discard(uid_of(pod))
-            begun.displaced = None
-        return Due(f"parked pod {name} has to make room for {name_of(pod)}", _ROOM_S)
+    def _retry_by_scheduler(self, ctx: ActionContext, pod: Obj, begun: _StartState) -> str:
+        """Another pod has taken the room first. kube-scheduler may preempt it. Raises NotAdmitted the second time."""
+        delete_gracefully(access(ctx).kube, pod)
+        if begun.lacked_room:
+            raise NotAdmitted(judge_pod(pod).why)
+        begun.lacked_room = True
+        return judge_pod(pod).why
 
     def _why_it_crashes(self, ctx: ActionContext, pod: Obj, judged: Judgment, begun: _StartState) -> str:
         """Of a pod whose containers end again and again: what is waited for; empty: nothing.
@@ -281,6 +268,8 @@ class PodStart(PodBase):
         """
         for pod in pods:
             judged = judge_pod(pod)
+            if awaits_scheduler(pod) and name_of(pod) != pod_name(ctx.name, ctx.node) and not is_terminating(pod):
+                delete_gracefully(access(ctx).kube, pod)
             if is_unbound(pod) or node_of(pod) == ctx.node or judged.state is PodState.ENDED or is_stopped(pod):
                 continue  # of what is not bound its name takes care: it is nowhere
             if is_parked(pod):
@@ -305,6 +294,8 @@ class PodStart(PodBase):
             return waiting(f"pod {name} cannot start: {begun.full}")
         if begun.was_coming_up and _is_cordoned(ctx):  # with a new pod there, `kubectl drain` would say "drained"
             return waiting(f"pod {name} was evicted from the cordoned node {ctx.node} while it started")
+        if begun.lacked_room:
+            wanted = prepare_for_scheduler(ctx, wanted)
         with _CLAIM_LOCKS.of(self._contested(ctx, wanted)[0]):
             if (rival := self._rival(ctx, wanted)) is not None:
                 return self._beside(ctx, wanted, rival)

@@ -4,19 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from functools import cache as once
-from functools import partial
 
 import structlog
 
-from hamgr.cib import history
 from hamgr.cib.booleans import is_true
 from hamgr.cib.instances import base_of
-from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource, ResourceHistory
+from hamgr.cib.model import Cib, Clone, Group, NvSet, Resource
 from hamgr.cluster.claims import Claim, Sharing
 from hamgr.cluster.footprint import footprint_of
-from hamgr.cluster.pod_specs import Source, claims_used, find_bars
-from hamgr.cluster.removal import running_on
+from hamgr.cluster.pod_specs import Source, claims_used
 from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.agents import Agents, able
 from hamgr.controller.disks.disks import Disks, lenders
@@ -43,7 +39,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import claims_of
-from hamgr.planner.placement.template_bars import Served, choose_bars, find_misfits, list_choices, read_served
+from hamgr.planner.facts import read_served
 
 _LOOK_EVERY_S = 3.0
 _SHARE = 0.005  # of the loop's time at most, while it has a transition to see to
@@ -142,14 +138,9 @@ class DiskCare:
         self._settled: object = None  # the situation in which nothing was left to do
         self._told: set[str] = set()
         self._seen_shared: list[Sharing] = []
-        self._spared: set[tuple[str, str]] = set()  # instance and node: a bar would be there if it did not run
-        self._is_configured_anew = False
-        self._histories: dict[str, Served] = {}  # by instance
-        self._barred_for: Cib | None = None  # the input of the last look at the bars; None: a history is newer
-        self._templates_seen = 0
 
     def advance(self) -> None:
-        """Every few seconds, if anything has changed: see to finalizers, and to where resources cannot be."""
+        """Every few seconds, if anything has changed: see to finalizers, and to changed templates."""
         cache, now = self._cache, self._parts.clock()
         pause_s = _LOOK_EVERY_S if self._transitions.idle else max(_LOOK_EVERY_S, self._took_s / _SHARE)
         if cache is None or self._cluster.configuration is None or now - self._looked_at < pause_s:
@@ -163,13 +154,9 @@ class DiskCare:
         if situation == self._settled:
             return
         self._template_changes.clear_failures(lenders(cib), lent[0])
-        self._look_at_bars(cib, cache)
         ordered = self._look_at_finalizers(cib, cache)
         pods = cache.list(POD, labels={LABEL_CLUSTER: self._parts.cluster_name}) if lent[0] else ()
-        choices, bars = self._disks.template_choices, self._cluster_state.bars
-        misfits = find_misfits(self._cluster.cib(ruled=False), bars, choices, int(self._parts.now())) if choices else {}
-        self._disks.misfits = misfits
-        is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0], misfits)
+        is_waiting = self._template_changes.restart_adopted(pods, lenders(cib), lent[0], self._disks.misfits)
         shared = self._disks.shared(cib)
         if shared != self._seen_shared:
             self._seen_shared = shared
@@ -182,59 +169,19 @@ class DiskCare:
         self._settled = None if ordered or is_waiting else situation
         self._took_s = time.thread_time() - began
 
-    def note_configuration(self) -> None:
-        """The next start may be by another template or claim, which is for other nodes."""
-        self._is_configured_anew = True
-
     def note_template_history(self, instance: str, value: object) -> None:
         """Take over what an agent has stored about an instance's templates."""
-        self._histories.pop(instance, None)
-        self._barred_for = self._settled = None
+        self._disks.served.pop(instance, None)
+        self._settled = None
         if (served := read_served(value)) is not None:
-            self._histories[instance] = served
+            self._disks.served[instance] = served
             namespace, _, workload = served.source.partition("/")
             if served.planned and workload:  # it may have been changed just before the restart
                 self._workloads.refresh((namespace, workload))
 
     def look_before_starts(self) -> None:
-        """Before a round: see to the bars at once under a new cluster file, and when something has stopped on a node
-        that could have it only because it ran there. While a resource's templates fit different nodes, any change
-        may decide between them."""
-        if self._cache is None or self._cluster.configuration is None:
-            return
-        self._template_changes.end_failed_rollouts(self._histories, self._workloads.known)
-        entries = (entry for name, node in self._spared for entry in self._entries(name, node))
-        is_due = self._is_configured_anew or not all(map(history.may_run, entries))
-        is_due |= self._templates_seen != self._workloads.template_changes
-        if is_due or (self._disks.template_choices and self._cluster.cib() != self._barred_for):
-            self._is_configured_anew = False
-            self._look_at_bars(self._cluster.cib(), self._cache)
-
-    def _entries(self, resource: str, node: str) -> list[ResourceHistory]:
-        return [entry for entry in self._cluster_state.state(node).resources if entry.id == resource]
-
-    def _look_at_bars(self, cib: Cib, cache: Cache) -> None:
-        self._barred_for, self._templates_seen = cib, self._workloads.template_changes
-        served = (claim for each in self._histories.values() for claim in each.claims)
-        volumes = {claim: pv for claim, (_, pv) in self._disks.of(cib, cache, more=served).items() if pv is not None}
-        nodes = {node.name: found for node in cib.nodes if (found := cache.get(NODE, node.name)) is not None}
-        active = once(partial(running_on, cib, now=int(self._parts.now())))
-        self._spared.clear()
-
-        def stays(resource: str, node: str) -> bool:
-            if is_active := resource in active(node):
-                self._spared.add((resource, node))
-            return is_active
-
-        known, agents = self._workloads.known(), self._cluster.agents
-        current = find_bars(cib, nodes, volumes, known, lambda *_: False, agents)
-        choices = list_choices(cib, nodes, volumes, known, agents, self._histories, current)
-        self._disks.template_choices = choices
-        unruled = self._cluster.cib(ruled=False) if choices else cib  # the planner lifts rules that leave no node
-        bars = choose_bars(unruled, current, choices, stays, int(self._parts.now()))
-        if bars != self._cluster_state.bars:
-            self._cluster_state.set_bars(bars)
-            self._transitions.reschedule("node eligibility has changed (labels, node affinity of templates or volumes)")
+        """Before a round: end a rolling restart whose template has failed."""
+        self._template_changes.end_failed_rollouts(self._disks.served, self._workloads.known)
 
     def _look_at_finalizers(self, cib: Cib, cache: Cache) -> bool:
         """Whether anything was ordered: it may fail, and has to be ordered again then."""

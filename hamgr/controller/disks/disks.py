@@ -19,11 +19,9 @@ from hamgr.controller.disks.timing import DiskTiming
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
-from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import FINALIZER, POD, PV, PVC, VOLUME_ATTACHMENT, Obj, name_of, namespace_of
 from hamgr.kube.volumes import access_modes
-from hamgr.planner.facts import ClaimFacts, trim_workload
-from hamgr.planner.placement.template_bars import Choice
+from hamgr.planner.facts import ClaimFacts, Served, trim_workload
 from hamgr.scheduler.unpack.status import unpack
 
 
@@ -39,8 +37,8 @@ class Disks:
         self._workloads = workloads
         self._trimmed = Memo[dict[str, Obj]]()
         self.timing = DiskTiming(parts, cache, workloads)
-        self.template_choices: Mapping[str, Choice] = {}  # kept current by `DiskCare`
-        self.misfits: Mapping[str, str] = {}  # likewise: why a resource's new template fits no available node
+        self.served: dict[str, Served] = {}  # by instance; kept current by `DiskCare`
+        self.misfits: Mapping[str, str] = {}  # by `FactGatherer`: why a resource's new template fits no available node
 
     def refresh_templates(self, resources: Collection[str]) -> None:
         """Have the workloads of these resources read again at once."""
@@ -52,11 +50,13 @@ class Disks:
         return self._trimmed.of((known,), lambda: {"/".join(name): trim_workload(each) for name, each in known.items()})
 
     def describe_claims(self) -> dict[str, ClaimFacts]:
-        disks = {} if self._cache is None else self.of(self._cluster.cib(), self._cache)
-        return {
-            "/".join(claim): ClaimFacts(tuple(access_modes(pvc)), csi_source(pv or {}).get("driver", ""))
-            for claim, (pvc, pv) in disks.items()
-        }
+        served = (claim for each in self.served.values() for claim in each.claims)
+        disks = {} if self._cache is None else self.of(self._cluster.cib(), self._cache, more=served)
+        return {"/".join(claim): ClaimFacts.of(*objects) for claim, objects in disks.items()}
+
+    def count_changes(self) -> int:
+        """Return a number that grows when a claim or a volume changes."""
+        return 0 if self._cache is None else self._cache.changes(PV, PVC)
 
     def findings(self, cib: Cib) -> Iterator[Finding]:
         """For the status. From any thread."""

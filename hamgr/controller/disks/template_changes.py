@@ -19,7 +19,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.workloads import is_adopted
-from hamgr.planner.placement.template_bars import Served
+from hamgr.planner.facts import Served
 
 _SETTLED_S = 12.0  # longer than a workload's copy is old: a pod may be newer than that copy
 

@@ -203,6 +203,7 @@ class OperationResults:
             self._waiting.end(result.op.name, failure if failed or is_undone else "", run.began)
         if not failed and result.op.task == "start":
             self._standby_preference.forget_standbys(result.op.name)
+            self._waiting.rejections.discard(result.op.name, result.op.node)
         if not failed and in_flight and result.op.task in ("start", "monitor") and executed.rc in RUNS:
             self._forget_eviction(executed.resource, result.op.node)
         if failed:
@@ -266,7 +267,12 @@ class OperationResults:
         self._cluster_state.update(result.op.node, lambda state: history.record_result(state, looked))
         if action.id in run.graph.in_flight:
             run.graph.fail(action.id)
-        if self._waiting.begin(result.op, result.reason, run.began):
+        if result.only_here:
+            self._waiting.end(result.op.name, result.reason, run.began)
+            is_news = self._waiting.rejections.add(result.op.name, result.op.node, result.reason)
+        else:
+            is_news = self._waiting.begin(result.op, result.reason, run.began)
+        if is_news:
             text = f"{result.op.name} waits: {result.reason}"
             self._recorder.emit("waiting", text, level="warning", node=result.op.node, resource=result.op.name)
         self._transitions.reschedule(f"{result.op.name} waits")

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
+from hamgr.controller.execution.rejections import Rejections
 from hamgr.executor.executor import Executor
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
@@ -42,6 +43,7 @@ class Waiting:
         self._executor = executor
         self._clock = clock
         self._waits: dict[str, _Wait] = {}
+        self.rejections = Rejections(clock)
         self._forgotten: dict[tuple[str, str], float] = {}  # resource and what it has waited for: since when
         self._forgotten_at = float("-inf")
         self.ordered_at = float("-inf")
@@ -80,6 +82,7 @@ class Waiting:
         """Everything may be tried again at once: the configuration is another one, or an operator has asked for it."""
         self._forgotten = {(name, wait.why): wait.since for name, wait in self._waits.items()}
         self._waits.clear()
+        self.rejections.clear()
         self._forgotten_at = self._clock()
         self.note_order()
 

@@ -11,7 +11,8 @@ from hamgr.cib import history
 from hamgr.cib.instances import base_of
 from hamgr.controller.leader import Leader
 from hamgr.controller.requests.refusal import Refusal
-from hamgr.planner.placement.template_bars import find_misfits
+from hamgr.planner.eligibility.templates import TemplateFit
+from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.preview import parts
 from hamgr.planner.snapshot import Snapshot
 from hamgr.planner.stages import plan
@@ -62,19 +63,14 @@ class Replacements:
 
     def _find_misfits(self, request: object, starts: tuple[GraphAction, ...]) -> tuple[str, ...]:
         """Check the nodes of the new templates. The plan cannot: until the stop it goes by those that served."""
-        started = {(start.resource, start.node) for start in starts}
-        choices = {
-            name: self._disks.template_choices[name] for name, _ in started if name in self._disks.template_choices
-        }
-        if not choices:
-            return ()
+        started, (after, _) = {(start.resource, start.node) for start in starts}, self._assume(request)
+        fit = TemplateFit(Assembler(after.leader).build_situation(after))
         if isinstance(request, api.Move):
-            for name, choice in choices.items():
+            for name, choice in fit.choices.items():
                 if (name, request.node) in started and (why := choice.current.get(request.node)):
                     return (f"the new template of {name} does not fit {request.node} ({why})",)
-        after, _ = self._assume(request)
-        misfits = find_misfits(plan(after).cib, after.records.bars, choices, after.now)
-        return tuple(f"the new template of {name} fits no available node ({why})" for name, why in misfits.items())
+        misfits = ((name, why) for name, why in fit.find_misfits().items() if name in dict(started))
+        return tuple(f"the new template of {name} fits no available node ({why})" for name, why in misfits)
 
     def _list_starts(self, request: object) -> tuple[GraphAction, ...]:
         """Return the starts that the request causes, and those already planned for what it names."""

@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
+from dataclasses import replace
+from math import inf
+
+import structlog
 
 from hamgr.cib.durations import parse_ms
 from hamgr.cluster.membership import UP
+from hamgr.cluster.memo import Memo
+from hamgr.cluster.node_rules import MISMATCH, read_bars
+from hamgr.cluster.pod_specs import find_obstacles
+from hamgr.cluster.records import Records
 from hamgr.controller.disks.disks import Disks
 from hamgr.controller.execution.waiting import Waiting
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
-from hamgr.kube.nodes import drivers_of, get_restrictions
-from hamgr.planner.facts import Facts, NodeFacts
+from hamgr.planner.eligibility.templates import TemplateFit
+from hamgr.planner.facts import Facts, NodeFacts, Rejection
+from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.placement.containment import find_backed_off
+from hamgr.planner.snapshot import Activity
+
+_FORECAST_EVERY_S, _LONGEST_PAUSE_S = 1.0, 10.0
+_SHARE = 0.02  # of the control thread's time, at most
+
+log = structlog.get_logger(__name__)
 
 
 class FactGatherer:
@@ -29,35 +43,72 @@ class FactGatherer:
         self._now = parts.now
         self._waiting = waiting
         self._disks = disks
-        self._kept_off: object = None  # what Kubernetes' scheduler would not use, as it was last looked at
-        self._drivers: object = None
-        self._no_kubelet: set[str] = set()
+        self._parts = parts
+        self._assembler = Assembler(parts.settings.node)
+        self._nodes: dict[str, NodeFacts] = {}
         self._workloads: object = {}
+        self._template_facts: object = None
+        self._judged_records: Records | None = None  # None: the templates' nodes do not depend on the records
+        self._obstacles: dict[str, dict[str, str]] = {}
+        self._forecast, self._forecast_due_at = Memo[dict[str, dict[str, str]]](), -inf
+        self._rejections: tuple[Rejection, ...] = ()
         self.backed_off: dict[str, str] = {}
 
-    def look_at_nodes(self) -> None:
-        """Ask again when somebody has cordoned, uncordoned or tainted a node, or deleted its Node object; and when a
-        kubelet or a CSI driver has ceased to work, or works again."""
-        nodes = self._node_objects()
-        kept_off = {name: get_restrictions(obj) for name, obj in nodes.items()}
-        if self._kept_off is not None and kept_off != self._kept_off:
-            why = "a node was cordoned, uncordoned, tainted or deleted in Kubernetes"
-            self._transitions.reschedule(why)
-        self._kept_off = kept_off
-        before, self._workloads = self._workloads, self._disks.describe_workloads()
-        if before != self._workloads and any(kept_off.values()):
-            self._transitions.ask_again("the tolerations or claims of a workload have changed")
-        drivers = {name: drivers_of(obj) for name, obj in nodes.items()}
-        if self._drivers is not None and drivers != self._drivers:
-            self._transitions.ask_again("the CSI drivers on the nodes have changed")
-        self._drivers = drivers
-        no_kubelet = self._without_kubelet()
-        for node in sorted(no_kubelet ^ self._no_kubelet):
-            if self._is_up(node):  # else what has become of the node is the news
-                how = "does not work" if node in no_kubelet else "works again"
-                self._transitions.reschedule(f"the kubelet of {node} {how}")
-        self._no_kubelet = no_kubelet
+    def watch_facts(self) -> None:
+        """Ask for a new plan if the facts of the last one have changed."""
+        self._watch_nodes()
+        try:
+            self._watch_templates()
+            self._watch_other_pods()
+        except Exception:  # one odd object must not cost the leadership
+            log.exception("courtesy_failed")
         self._update_back_off()
+
+    def _watch_nodes(self) -> None:
+        before, self._nodes = self._nodes, {name: self._describe_node(name) for name in self._cluster.nodes}
+        for name, new in self._nodes.items():
+            old = before.get(name, replace(new, kubelet_failed=False))
+            if old.restrictions != new.restrictions:
+                self._transitions.reschedule("a node was cordoned, uncordoned, tainted or deleted in Kubernetes")
+            if old.drivers != new.drivers:
+                self._transitions.ask_again("the CSI drivers on the nodes have changed")
+            if old.kubelet_failed != new.kubelet_failed and self._is_up(name):  # else its loss is the news
+                how = "does not work" if new.kubelet_failed else "works again"
+                self._transitions.reschedule(f"the kubelet of {name} {how}")
+
+    def _watch_templates(self) -> None:
+        """Most changes exclude no other node, and must not interrupt a transition."""
+        disks, records = self._disks, self._cluster_state.records
+        before, self._workloads = self._workloads, disks.describe_workloads()
+        if before != self._workloads and any(node.restrictions for node in self._nodes.values()):
+            self._transitions.ask_again("the tolerations or claims of a workload have changed")
+        seen = (self._cluster.configuration, self._nodes, self._workloads, dict(disks.served), disks.count_changes())
+        if seen == self._template_facts and self._judged_records in (None, records):
+            return
+        self._template_facts = seen
+        fit = TemplateFit(self._assembler.build_situation(self._cluster.take_snapshot(Activity(facts=self.gather(())))))
+        self._judged_records, disks.misfits = records if fit.depends_on_records else None, fit.find_misfits()
+        if set(read_bars(fit.list_excluded())) != {rule for rule in records.rules if rule.code == MISMATCH}:
+            self._transitions.reschedule("node eligibility has changed (labels, node affinity of templates or volumes)")
+
+    def _watch_other_pods(self) -> None:
+        parts, rejections = self._parts, self._waiting.rejections
+        if parts.clock() >= self._forecast_due_at:
+            began = parts.clock()
+            question = parts.read_occupancy(), parts.cluster_name, self._cluster.configured
+            found = self._forecast.of(question, lambda: find_obstacles(*question))
+            self._forecast_due_at = parts.clock() + max(
+                _FORECAST_EVERY_S, min((parts.clock() - began) / _SHARE, _LONGEST_PAUSE_S)
+            )
+            old, new = ({(name, node) for name in each for node in each[name]} for each in (self._obstacles, found))
+            self._obstacles = found
+            for pair in old - new:
+                rejections.discard(*pair)
+            if old != new:
+                self._transitions.ask_again("other pods have taken or freed room")
+        before, self._rejections = self._rejections, rejections.list_recent()
+        if set(before) - set(self._rejections):
+            self._transitions.ask_again("a node may admit a pod again")
 
     def _update_back_off(self) -> None:
         assert self._cluster.file is not None
@@ -68,28 +119,24 @@ class FactGatherer:
 
     def gather(self, others: Iterable[str]) -> Facts:
         """others: nodes outside the cluster, which the preview of another cluster file may add."""
-        failed = self._without_kubelet()
-        nodes = {name: self._describe_node(name, failed) for name in sorted({*self._cluster.nodes, *others})}
         return Facts(
-            nodes, self._disks.describe_workloads(), self._disks.describe_claims(), self._waiting.list_reasons()
+            nodes={name: self._describe_node(name) for name in sorted({*self._cluster.nodes, *others})},
+            workloads=self._disks.describe_workloads(),
+            claims=self._disks.describe_claims(),
+            waits=self._waiting.list_reasons(),
+            served=dict(self._disks.served),
+            obstacles=self._obstacles,
+            rejections=self._waiting.rejections.list_recent(),
         )
 
-    def _describe_node(self, name: str, failed_kubelets: set[str]) -> NodeFacts:
-        node, agents = self._observations.node_object(name), self._executors.get_agents(name)
-        return NodeFacts(
-            restrictions=None if node is None else get_restrictions(node),
-            drivers=frozenset(() if node is None else drivers_of(node)),
-            kubelet_failed=name in failed_kubelets,
+    def _describe_node(self, name: str) -> NodeFacts:
+        agents = self._executors.get_agents(name)
+        return replace(
+            NodeFacts.of(self._observations.node_object(name)),
+            kubelet_failed=self._is_up(name) and bool(self._observations.host(name).kubelet),
             local_agents=agents,
             executor_problem=self._executors.explain_absence(name) if agents else "",
         )
 
-    def _without_kubelet(self) -> set[str]:
-        return {node for node in self._cluster.nodes if self._is_up(node) and self._observations.host(node).kubelet}
-
     def _is_up(self, node: str) -> bool:
         return self._cluster_state.membership(node) in UP
-
-    def _node_objects(self) -> dict[str, Mapping[str, Any]]:
-        found = ((name, self._observations.node_object(name)) for name in self._cluster.nodes)
-        return {name: obj for name, obj in found if obj is not None}

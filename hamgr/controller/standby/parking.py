@@ -28,7 +28,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Agent, Cib, Primitive
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.membership import UP, MembershipState
-from hamgr.cluster.pod_specs import Source, source_of
+from hamgr.cluster.pod_specs import Source, find_obstacles, source_of
 from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import able, agent_of
 from hamgr.controller.apart import Submit
@@ -186,6 +186,7 @@ class Parking:
         """workloads: as `Workloads.known`."""
         self._workloads = workloads
         self._submit = submit
+        self._read_occupancy = parts.read_occupancy
         self._cluster = parts.cluster
         self._cluster_state = parts.cluster_state
         self._transitions = parts.transitions
@@ -286,10 +287,11 @@ class Parking:
         """For the status: the nodes that have no room for the standbys that belong there."""
         for node in sorted(set(self._crowded.values())):
             names = sorted(resource for resource, there in self._crowded.items() if there == node)
+            why = self._room.obstacles.get(names[0], {}).get(node, "it is near its kubelet's limit of pods, `maxPods`")
             text = (
-                f"node {node} has no room for a parked pod of {some_of(names)}: it is near its kubelet's "
-                "limit of pods, and no other node would take over. A failover takes up to 10 s longer; raise "
-                "`maxPods` there, or add a node"
+                f"node {node} has no room for a parked pod of {some_of(names)}: {why}, and no other node would take "
+                "over. A failover takes up to 10 s longer, and waits for any pods that it preempts. Make room, or add "
+                "a node"
             )
             yield Finding("standby-no-room", text, node=node)
 
@@ -376,6 +378,9 @@ class Parking:
             self._looked_by, self._looked_when, self._looked_at = orders, situation, began
             self._forget_old_answers(began)
             self._room.count(self._cache, nodes, self._executor.busy())
+            self._room.obstacles = find_obstacles(
+                self._read_occupancy(), self._labels[LABEL_CLUSTER], self._cluster.configured, parked=True
+            )
             active = self._active()
             wanted = [p for p in self._cluster.configured.primitives.values() if p.id in active and self._parkable(p)]
             self._left = deque(wanted)

@@ -1,13 +1,9 @@
-"""Which nodes have room for another standby: a kubelet refuses pods beyond its limit, 110 as a rule.
-
-Of other people's pods only the users of claims are watched. That the rest have filled a node its kubelet tells, by
-refusing one of ours.
-"""
+"""Which nodes have room for another parked pod. Some of a node's places for pods are left for starts."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from hamgr.executor.operations import Op
 from hamgr.kube.cache import Cache
@@ -27,6 +23,7 @@ class Room:
         self._clock = clock
         self._taken: dict[str, set[str]] = defaultdict(set)  # node: our instances there, and the UIDs of others' pods
         self._places: dict[str, float] = {}  # node: up to how many pods standbys are added
+        self.obstacles: Mapping[str, Mapping[str, str]] = {}  # resource: node: how other pods are in the way
         self._refused_at: dict[str, float] = {}  # node: monotonic seconds
 
     def count(self, cache: Cache, nodes: Iterable[str], under_way: Iterable[Op]) -> None:
@@ -53,7 +50,7 @@ class Room:
 
     def full_for(self, resource: str) -> frozenset[str]:
         """The nodes without room for a standby of the resource; where it has a pod it keeps that place."""
-        return frozenset(
+        return frozenset(self.obstacles.get(resource, ())).union(
             node
             for node, places in self._places.items()
             if resource not in self._taken[node] and len(self._taken[node]) + 1 > places

@@ -17,7 +17,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib
 from hamgr.cluster.homes import Homes, homes_of, started_in
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import NO_FENCE
+from hamgr.cluster.node_rules import NO_FENCE, SHOWN_AS_BANS
 from hamgr.cluster.state import ClusterState
 from hamgr.cluster.tree import Configured, attributes_of
 from hamgr.clusterfile.agents import Agents
@@ -80,11 +80,13 @@ class Cluster:
     def cib(self, *, ruled: bool = True) -> Cib:
         """The scheduler's input: the same object until something changes.
 
-        ruled: with the recorded bans. `NO_FENCE` rules always apply, or healthy nodes would count as unclean.
+        ruled: also with the bans that give way in an emergency, such as cordons.
         """
         assert self.configuration is not None
         configuration, records = self.configuration, self._state.records
-        rules = records.rules if ruled else tuple(rule for rule in records.rules if rule.code == NO_FENCE)
+        rules = (
+            records.rules if ruled else tuple(rule for rule in records.rules if rule.code in (NO_FENCE, *SHOWN_AS_BANS))
+        )
         return self._cibs[ruled].of(
             (configuration, records), lambda: self._assembler.assemble(configuration, records, rules)
         )

@@ -14,7 +14,7 @@ from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib
-from hamgr.cluster.pod_specs import Source
+from hamgr.cluster.pod_specs import Source, find_obstacles
 from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.agents import registry_name
 from hamgr.clusterfile.load import ClusterFile
@@ -105,6 +105,10 @@ class Checkup:
             return Diagnosis(tuple(CheckResult(check.name, tuple(check.run(daemons))) for check in DAEMON_CHECKS))
         survey = self._take_survey(cib)
         facts = self._collect_facts(file, cib, {} if survey.missing_rights else read_workloads(kube, cib), survey)
+        obstacles = find_obstacles(
+            self._parts.read_occupancy(), self._parts.cluster_name, self._parts.cluster.configured
+        )
+        facts = replace(facts, obstacles=obstacles)
         results = [CheckResult(check.name, tuple(check.run(facts))) for check in CHECKS]
         return Diagnosis((*results, CheckResult("admission, quota and Secrets", tuple(self._check_starts(facts)))))
 

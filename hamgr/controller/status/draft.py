@@ -23,9 +23,9 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Location, OpRecord, Ticket, TicketConstraint
 from hamgr.cib.scores import INFINITY
 from hamgr.clock import is_date
-from hamgr.cluster.bars import Bars, bar_id
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import Homes
+from hamgr.cluster.node_rules import SHOWN_AS_BANS, NodeRule
 from hamgr.cluster.present import present
 from hamgr.clusterfile.agents import Agents, capabilities_of
 from hamgr.controller.disks.disks import Disks
@@ -63,7 +63,7 @@ class Draft:
     now: int
     in_flight: Sequence[GraphAction]
     agents: Agents
-    bars: Bars
+    rules: tuple[NodeRule, ...]
     homes: Homes
     cache: Cache | None
     disks: Disks
@@ -91,7 +91,7 @@ class Draft:
             failed=_failed_actions(cib),
             failcounts=_fail_counts(cib, work),
             notices=(*self.disks.notices(cib), *begun.notices),
-            bans=_bans(cib, self.bars),
+            bans=_bans(cib, self.rules),
             tickets=_tickets(cib),
             findings=(*_degraded(cib), *self._without_pod(leaves), *begun.findings, *self.disks.findings(cib)),
         )
@@ -254,12 +254,13 @@ def _fail_counts(cib: Cib, work: WorkingSet) -> tuple[FailCount, ...]:
     return tuple(found)
 
 
-def _bans(cib: Cib, bars: Bars) -> tuple[Ban, ...]:
-    why = {bar_id(resource, node): text for resource, places in bars.items() for node, text in places.items()}
+def _bans(cib: Cib, rules: tuple[NodeRule, ...]) -> tuple[Ban, ...]:
+    why = {rule.id: rule.why for rule in rules if rule.code in SHOWN_AS_BANS}
     return tuple(
         Ban(entry.id, entry.rsc, entry.node, entry.role == "Promoted", why.get(entry.id, ""))
         for entry in cib.constraints
-        if isinstance(entry, Location) and entry.node and entry.score <= -INFINITY and not is_ours(entry.id)
+        if isinstance(entry, Location) and entry.node and entry.score <= -INFINITY
+        if entry.id in why or not is_ours(entry.id)
     )
 
 

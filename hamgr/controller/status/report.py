@@ -17,7 +17,7 @@ from hamgr.cib import history
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, WAITS
+from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, SHOWN_AS_BANS, WAITS
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
@@ -210,7 +210,7 @@ class Reporter:
             now=int(self._now()),
             in_flight=[run.actions[i] for run in self._transitions.all for i in sorted(run.graph.in_flight)],
             agents=self._cluster.agents,
-            bars=self._cluster_state.bars,
+            rules=self._cluster_state.rules,
             homes=self._cluster_state.homes,
             cache=self._cache,
             disks=self._disks,
@@ -442,8 +442,8 @@ class Reporter:
         """What is not started for the time being, or not on some node."""
         nodes: dict[str, list[str]] = {}
         for rule in self._cluster_state.rules:
-            if rule.code in (SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
-                continue  # the first three have other findings, and the last two ban no node
+            if rule.code in (*SHOWN_AS_BANS, SHARED, NO_DRIVER, EVACUATED, CLOSED, NO_FENCE):
+                continue  # the last two ban no node, and the rest are reported elsewhere
             if rule.code == WAITS:
                 text = f"{rule.resource} waits: {rule.why}. It is started as soon as that has changed"
                 yield Finding("waits", text, resource=rule.resource)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from hamgr.cluster import node_rules as codes
 from hamgr.cluster.node_rules import NodeRule
-from hamgr.planner.eligibility import agents, disks, nodes
+from hamgr.planner.eligibility import agents, disks, neighbors, nodes, templates
 from hamgr.planner.eligibility.situation import Exclusion, Situation
 
 
@@ -27,12 +27,15 @@ class Filter(NamedTuple):
 
 
 FILTERS = (
+    Filter(codes.MISMATCH, Strength.NEVER, templates.exclude_mismatches),
+    Filter(codes.REJECTED, Strength.NEVER, neighbors.exclude_just_rejected),
     Filter(codes.WAITS, Strength.NEVER, agents.exclude_waiting),
     Filter(codes.SHARED, Strength.NEVER, disks.exclude_second_writers),
     Filter(codes.SHARED, Strength.NEVER, disks.exclude_users_of_kept_disks),
     Filter(codes.ABSENT, Strength.AVOID, nodes.exclude_absent),
     Filter(codes.CORDONED, Strength.AVOID, nodes.exclude_cordoned),
     Filter(codes.TAINTED, Strength.AVOID, nodes.exclude_tainted),
+    Filter(codes.CROWDED, Strength.LAST_RESORT, neighbors.exclude_crowded),
     Filter(codes.NO_DRIVER, Strength.LAST_RESORT, disks.exclude_missing_drivers),
     Filter(codes.NO_KUBELET, Strength.LAST_RESORT, nodes.exclude_failed_kubelets),
     Filter(codes.NOT_ALLOWED, Strength.LAST_RESORT, agents.exclude_unlisted_agents),

@@ -27,11 +27,11 @@ def exclude_tainted(situation: Situation) -> Iterator[Exclusion]:
 
 
 def _exclude_restricted(situation: Situation, explain: Callable[[Obj, Sequence[Any]], str]) -> Iterator[Exclusion]:
-    restricted = {name: node.restrictions for name, node in situation.nodes.items() if node.restrictions}
+    restricted = {name: node for name, node in situation.node_objects.items() if node["spec"]}
     for top, pods in situation.pods.items() if restricted else ():
         tolerations = [listed_in(pod_spec(pod, situation.workloads), "tolerations") for pod in pods]
-        for name, spec in restricted.items():
-            reasons = (explain({"metadata": {"name": name}, "spec": spec}, each) for each in tolerations)
+        for name, node in restricted.items():
+            reasons = (explain(node, each) for each in tolerations)
             if why := next(filter(None, reasons), ""):
                 yield Exclusion(top, name, why)
 

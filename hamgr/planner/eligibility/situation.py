@@ -36,6 +36,12 @@ class Situation:
         self.claims: dict[Claim, ClaimFacts] = {_split(name): each for name, each in facts.claims.items()}
 
     @cached_property
+    def node_objects(self) -> dict[str, Obj]:
+        """The nodes that Kubernetes knows, in its form."""
+        known = ((name, node) for name, node in self.nodes.items() if node.restrictions is not None)
+        return {name: {"metadata": {"name": name, "labels": n.labels}, "spec": n.restrictions} for name, n in known}
+
+    @cached_property
     def primitives(self) -> dict[str, list[Primitive]]:
         """The primitives of each top-level resource."""
         return {top.id: [part for part in tree(top) if isinstance(part, Primitive)] for top in self.cib.resources}

@@ -6,15 +6,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from hamgr.cib.model import Cib
-from hamgr.cluster.bars import with_bars
 from hamgr.cluster.memo import Memo
-from hamgr.cluster.node_rules import NodeRule
+from hamgr.cluster.node_rules import NO_FENCE, NodeRule
 from hamgr.cluster.records import Records
 from hamgr.cluster.removal import in_standby, kept, leaving
+from hamgr.planner.eligibility.situation import Situation
+from hamgr.planner.facts import Facts
 from hamgr.planner.placement.containment import keep_unrecovered_failures
 from hamgr.planner.placement.node_bans import apply_node_rules
 from hamgr.planner.placement.parked_marks import add_mark_locations
 from hamgr.planner.placement.spread import spread_replicas
+from hamgr.planner.snapshot import Snapshot
 
 
 class Assembler:
@@ -32,10 +34,16 @@ class Assembler:
         names = leaving(configuration, records.states.keys() | records.memberships.keys())
         leavers = {name: records.attributes.get(name, {}) for name in names}
         cib = self._in_force.of(
-            (configuration, records.overrides, leavers, records.bars),
-            lambda: with_bars(in_standby(records.overrides.apply(kept(configuration, leavers)), names), records.bars),
+            (configuration, records.overrides, leavers),
+            lambda: in_standby(records.overrides.apply(kept(configuration, leavers)), names),
         )
         states = tuple(records.states[node.name] for node in cib.nodes if node.name in records.states)
         cib = replace(cib, node_states=states, have_quorum=True, no_quorum_panic=True, dc_uuid=self._leader)
         cib = add_mark_locations(replace(cib, directives=(*cib.directives, *keep_unrecovered_failures(states))))
         return spread_replicas(apply_node_rules(cib, rules) if rules else cib, rules)
+
+    def build_situation(self, snapshot: Snapshot) -> Situation:
+        """Return the filters' input. Without the `NO_FENCE` rules, healthy nodes would count as unclean."""
+        blocks = [rule for rule in snapshot.records.rules if rule.code == NO_FENCE]
+        cib = self.assemble(snapshot.configured.cib, snapshot.records, blocks)
+        return Situation(snapshot, snapshot.activity.facts or Facts(), cib)

@@ -111,8 +111,11 @@ def _lifted(cib: Cib, rules: Sequence[NodeRule], codes: Collection[str], now: in
 
 
 def _without_node(cib: Cib, now: datetime | int) -> set[str]:
-    """The top resources of which some primitive is given no node; of a clone one of each instance."""
-    return {rsc.id for rsc in assign_nodes(cib, now).resources if _is_left_out(rsc)}
+    """The top resources of which some primitive is given no node; of a clone one of each instance. Also each
+    primitive without a node, unless it runs in a clone: a set's instances share a node if they must."""
+    tops = assign_nodes(cib, now).resources
+    leaves = (leaf for top in tops for leaf in top.leaves() if not (top.is_clone() and leaf.running_on))
+    return {leaf.id for leaf in leaves if leaf.assigned_to is None} | {top.id for top in tops if _is_left_out(top)}
 
 
 def _is_left_out(rsc: entities.Resource) -> bool:

@@ -9,11 +9,10 @@ from functools import partial
 from hamgr.cib import history
 from hamgr.cib.directives import ForbidPromotion
 from hamgr.cib.model import Cib, ResourceHistory
-from hamgr.cluster.node_rules import NO_FENCE, WAITS, NodeRule
+from hamgr.cluster.node_rules import MISMATCH, WAITS, NodeRule
 from hamgr.executor.sets import promotion_score
 from hamgr.planner.draft import Draft
 from hamgr.planner.eligibility.filters import run_filters
-from hamgr.planner.eligibility.situation import Situation
 from hamgr.planner.placement.assembly import Assembler
 from hamgr.planner.placement.containment import find_unfenceable_failures
 from hamgr.planner.placement.evacuation import find_evacuations, settle_bans
@@ -44,7 +43,8 @@ def place_resources(draft: Draft) -> None:
 def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -> None:
     plan, now = draft.plan, draft.snapshot.now
     assemble = partial(assembler.assemble, draft.configured.cib, plan.records)
-    bare = assemble(())
+    # How many instances of a set may share a node depends on these, so each trial needs them.
+    bare = assemble([rule for rule in rules if rule.code == MISMATCH])
     rules = close_unusable_nodes(bare, settle_bans(bare, rules, now), plan.records.rules, now)
     cib = assemble(rules) if rules else bare
     if further := tuple(find_partial_instance_bans(cib, now)):
@@ -57,10 +57,9 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
 
 def _find_bans(snapshot: Snapshot, assembler: Assembler) -> tuple[NodeRule, ...]:
     if snapshot.activity.facts is None:
-        return snapshot.activity.bans
-    blocks = [rule for rule in snapshot.records.rules if rule.code == NO_FENCE]  # or healthy nodes would be unclean
-    cib = assembler.assemble(snapshot.configured.cib, snapshot.records, blocks)
-    situation = Situation(snapshot, snapshot.activity.facts, cib)
+        mismatches = (rule for rule in snapshot.records.rules if rule.code == MISMATCH)
+        return tuple(dict.fromkeys((*mismatches, *snapshot.activity.bans)))
+    situation = assembler.build_situation(snapshot)
     bans = run_filters(situation)
     return (*bans, *find_evacuations(situation, bans))
 

@@ -1299,9 +1299,9 @@ def test_a_volumes_stop_ends_the_parked_pod_as_well(world: ScriptedCluster, cont
 def test_a_pod_that_its_kubelet_rejects_is_a_failure_of_this_node_at_once(
     world: ScriptedCluster, context: Context, agent: PodAgent
 ) -> None:
-    world.script.rejecting["n1"] = ("OutOfcpu", "Node didn't have enough resource: cpu")
+    world.script.rejecting["n1"] = ("SysctlForbidden", "forbidden sysctl")
     result = agent.perform("start", context("db", "n1", template=PLAIN))
-    told = "pod db-n1 was rejected by its kubelet (OutOfcpu): Node didn't have enough resource: cpu"
+    told = "pod db-n1 was rejected by its kubelet (SysctlForbidden): forbidden sysctl"
     assert (result.rc, result.reason, result.waiting) == (Ocf.ERR_GENERIC, told, False)
     refused = uid_of(pod(world.kube, "db-n1"))
     assert agent.perform("start", context("db", "n2", template=PLAIN)).rc is Ocf.OK
@@ -1311,42 +1311,6 @@ def test_a_pod_that_its_kubelet_rejects_is_a_failure_of_this_node_at_once(
     world.script.rejecting.clear()
     assert agent.perform("start", context("db", "n1", template=PLAIN)).rc is Ocf.OK
     assert uid_of(pod(world.kube, "db-n1")) != refused
-
-
-@pytest.mark.parametrize(
-    ("lacking", "serves", "gives_way"),
-    [("pods", True, True), ("memory", True, True), ("cpu", True, False), ("pods", False, False)],
-)
-def test_a_standby_makes_room_for_a_start_if_that_helps_and_it_is_not_needed_itself(
-    world: ScriptedCluster, context: Context, agent: PodAgent, lacking: str, serves: bool, gives_way: bool
-) -> None:
-    world.add_volume("data")
-    other = WITH_DISK | {"containers": [{"name": "main", "image": "i", "resources": {"requests": {"memory": "1Gi"}}}]}
-    assert agent.perform("start", context("other", "n1", template=other)).rc is Ocf.OK
-    assert agent.perform("park", context("other", "n2", template=other)).rc is Ocf.OK
-    await_report(world, "other-n2")
-    if not serves:
-        world.script.unready.add("other-n1")
-        wait_until(lambda: not is_ready(pod(world.kube, "other-n1")))
-    world.script.full["n2"] = (1, f"OutOf{lacking}")
-    result = agent.perform("start", context("db", "n2", template=PLAIN))
-    assert (result.rc is Ocf.OK, gone(world.kube, "other-n2")) == (gives_way, gives_way)
-    assert not is_terminating(pod(world.kube, "other-n1"))
-
-
-def test_a_start_does_not_wait_for_ever_for_a_standby_to_go(
-    world: ScriptedCluster, context: Context, agent: PodAgent, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("hamgr_agents.pods.start._ROOM_WITHIN_S", 0.5)
-    world.add_volume("data")
-    assert agent.perform("start", context("other", "n1", template=WITH_DISK)).rc is Ocf.OK
-    assert agent.perform("park", context("other", "n2", template=WITH_DISK)).rc is Ocf.OK
-    await_report(world, "other-n2")
-    world.script.stubborn.add("other-n2")
-    world.script.full["n2"] = (1, "OutOfpods")
-    result = agent.perform("start", context("db", "n2", template=PLAIN))
-    assert is_terminating(pod(world.kube, "other-n2"))
-    assert (result.rc, "was rejected by its kubelet (OutOfpods)" in result.reason) == (Ocf.ERR_GENERIC, True)
 
 
 def test_a_refusal_by_the_api_server_is_waited_for_and_an_invalid_template_is_not(

@@ -27,6 +27,7 @@ from hamgr.executor.registry import Registry
 from hamgr.kube.errors import Unavailable
 from hamgr.kube.host import HostView
 from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
+from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.services import SERVICE_NAME
 from hamgr.store import Store, StoreConfig, read_events
 
@@ -37,6 +38,8 @@ N2 = {"metadata": {"name": "n2"}}
 
 class BlindCache:
     """A watch cache that has not heard of the API server for a long time."""
+
+    read_occupancy = Occupancy
 
     def changes(self, *kinds: object) -> int:
         return 0

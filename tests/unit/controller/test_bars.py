@@ -7,13 +7,19 @@ from typing import Any
 
 from fixtures.leader_world import REGISTRY, SPECS, World
 
-from hamgr.cib.model import Cib, Location
-from hamgr.cluster.bars import with_bars
+from hamgr.cib.model import Cib
 from hamgr.cluster.fence_targets import primitives
-from hamgr.cluster.pod_specs import claims_used, find_bars
+from hamgr.cluster.pod_specs import claims_used
+from hamgr.cluster.records import Records
 from hamgr.cluster.state import STATE, recorded
+from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.load import load_yaml
+from hamgr.planner import codec
+from hamgr.planner.eligibility.templates import TemplateFit
+from hamgr.planner.facts import ClaimFacts, Facts, NodeFacts, trim_workload
 from hamgr.planner.placement.assembly import Assembler
+from hamgr.planner.snapshot import Activity, Snapshot
+from hamgr.planner.stages import plan
 
 HEAD = "cluster: shop\nnodes: [n1, n2, n3]\nfencing: {levels: [volume]}\nresources:\n"
 LENT = ("default", "statefulset/web")
@@ -32,15 +38,15 @@ def zoned(name: str, zone: str) -> dict[str, Any]:
 
 def bars(resources: str, **given: Any) -> dict[str, dict[str, str]]:
     volumes, workloads = given.get("volumes", {}), given.get("workloads", {})
-    found = find_bars(
-        cib(resources),
-        ZONES,
-        volumes,
-        workloads,
-        lambda name, node: name in given.get("active", {}).get(node, ()),
-        SPECS,
+    facts = Facts(
+        {name: NodeFacts.of(node) for name, node in ZONES.items()},
+        {"/".join(source): trim_workload(workload) for source, workload in workloads.items()},
+        {"/".join(claim): ClaimFacts.of(None, pv) for claim, pv in volumes.items()},
     )
-    return {resource: dict(nodes) for resource, nodes in found.items()}
+    assert codec.unpack(codec.pack(facts), Facts) == facts
+    snapshot = Snapshot(Configured.of(cib(resources)), SPECS, Records(), Activity(facts=facts), "n1", 1000)
+    found = TemplateFit(Assembler("n1").build_situation(snapshot)).list_excluded()
+    return {resource: dict(nodes) for resource, nodes in found.items() if nodes}
 
 
 def test_a_disk_of_a_zone_bars_the_nodes_of_the_others() -> None:
@@ -54,7 +60,6 @@ def test_a_template_with_a_selector_bars_the_nodes_without_the_label() -> None:
     spec = "{nodeSelector: {zone: b}, containers: [{name: c, image: i}]}"
     pod = f"- {{id: db, agent: pod, params: {{template: {{spec: {spec}}}}}}}"
     assert bars(pod) == {"db": {"n1": "nodeSelector wants zone=b"}}
-    assert bars(pod, active={"n1": ["db"]}) == {}  # IgnoredDuringExecution
 
 
 def test_a_lent_template_counts_and_so_do_the_claims_of_a_stateful_set() -> None:
@@ -69,22 +74,19 @@ def test_a_lent_template_counts_and_so_do_the_claims_of_a_stateful_set() -> None
     assert set(bars(pod, workloads={LENT: workload}, volumes=volumes)["web"]) == {"n1", "n2"}
 
 
-def test_what_is_barred_becomes_a_location_rule_for_what_is_configured() -> None:
-    config = cib("- {id: disk, agent: volume, params: {claim: data}}")
-    added = with_bars(config, {"disk": {"n2": "zone", "gone": "zone"}, "former": {"n1": "zone"}}).constraints
-    assert [entry for entry in added if isinstance(entry, Location) and entry not in config.constraints] == [
-        Location("hamgr-cannot-run-disk-on-n2", "disk", node="n2", score=-1_000_000)
-    ]
-    assert with_bars(config, {}) is config
-
-
-def test_the_leader_and_a_simulation_of_the_running_cluster_see_the_same() -> None:
-    world = World.at_rest()
-    world.cluster_state.set_bars({"db": {"n1": "nodeSelector wants zone=b"}})
-    world.transitions.reschedule("test")
+def test_the_rules_are_stored_where_earlier_releases_read_them() -> None:
+    spec = "{nodeSelector: {zone: b}, containers: [{name: c, image: i}]}"
+    world = World(HEAD + f"  - {{id: db, agent: pod, params: {{template: {spec}}}}}")
+    world.observations.node_object = ZONES.get
     world.settle()
-    assert world.where("db") != ["n1"]
-    assert world.cluster.configuration is not None
-    live = Assembler("n1").assemble(world.cluster.configuration, recorded(world.etcd.snapshot(STATE)).records, ())
-    assert live.constraints == world.cluster.cib().constraints
-    assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in live.constraints}
+    stored = world.etcd.snapshot(STATE)
+    assert stored.values["state/bars"] == {"db": {"n1": "nodeSelector wants zone=b"}}
+    assert [code for code, *_ in stored.values["state/node-rules"]] == ["absent"]
+    assert recorded(stored).rules == world.cluster_state.rules
+    assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in world.cluster.cib().constraints}
+
+
+def test_the_bars_in_a_snapshot_without_facts_still_count() -> None:
+    records = Records(bars={"db": {"n1": "zone"}})
+    snapshot = Snapshot(Configured.of(cib("- {id: db, agent: dummy}")), SPECS, records, Activity(), "n1", 1000)
+    assert "hamgr-cannot-run-db-on-n1" in {entry.id for entry in plan(snapshot).cib.constraints}

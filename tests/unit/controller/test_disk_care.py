@@ -149,10 +149,9 @@ def test_a_zone_becomes_a_rule_by_which_the_resource_is_placed() -> None:
     world = settled(objects)
     leader = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["b"]}]}
     objects.volume["spec"]["nodeAffinity"] = {"required": {"nodeSelectorTerms": [leader]}}
-    care_of(world, objects).advance()
-    assert set(world.cluster_state.bars["disk"]) == {"n2"}  # it is active on n1, and may stay there
-    assert not world.transitions.idle
-    world.executor.in_flight.clear()
+    world.observations.node_object = lambda name: objects.get(NODE, name)
+    world.settle()
+    assert {rule.node for rule in world.cluster_state.rules} == {"n2"}  # it is active on n1, and may stay there
     world.lose("n1")
     world.settle()
     assert world.where("db") == ["n3"]
@@ -166,16 +165,15 @@ def test_a_restart_is_not_tried_on_a_node_that_had_the_resource_only_because_it_
 
     objects = Objects()
     world = World.at_rest(in_zone("a"), cache=objects)
-    care = care_of(world, objects)
+    world.observations.node_object = lambda name: objects.get(NODE, name)
+    world.settle()
     if change == "template":
         world.apply(in_zone("b"))
     else:  # it stays until it is restarted for another reason
         objects.zones |= {"n1": "c", "n2": "c", "n3": "a"}
         world.cluster_state.update("n1", lambda state: history.outdated(state, "db"))
         world.transitions.reschedule("a restart")
-    care.note_configuration()
     for _ in range(20):
-        care.look_before_starts()
         world.advance()
         if world.ops("start", "db"):
             break

@@ -45,6 +45,7 @@ from hamgr.executor.sets import ALONE, PROMOTED, SAVED, SEED, UNPROMOTED, UNWATC
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
 from hamgr.planner.admission.promotions import defer_starts
+from hamgr.planner.facts import ClaimFacts
 from hamgr.planner.placement.node_bans import apply_node_rules
 from hamgr.planner.placement.spread import spread_replicas
 from hamgr.planner.preview import fulfilled
@@ -523,8 +524,12 @@ def pair_in_zones() -> tuple[SetWorld, str, Peer]:
     world.settle()
     promoted = promoted_in(world)
     replica = next(peer for peer in world.parts.peers.of("db") if peer.role == UNPROMOTED)
-    bars = {f"disk:{replica.number}": dict.fromkeys({"n1", "n2", "n3"} - {replica.node}, "its zone")}
-    world.cluster_state.set_bars(bars)
+    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [replica.node]}]}
+    pv = {"metadata": {"name": "pv"}, "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    world.leader.disks.describe_claims = lambda: {f"default/data-{replica.number}": ClaimFacts.of(None, pv)}
+    world.observations.node_object = lambda name: {"metadata": {"name": name}}
+    world.settle()
+    assert {rule.node for rule in world.cluster_state.rules} == {"n1", "n2", "n3"} - {replica.node}
     return world, promoted, replica
 
 

@@ -10,12 +10,11 @@ from hamgr.api import requests as api
 from hamgr.api.wire import to_value
 from hamgr.cib import history
 from hamgr.controller.disks.care import DiskCare
-from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.controller.requests.replacements import ChecksPending
 from hamgr.executor.agent import PLANNED_STOP
-from hamgr.kube.objects import NODE, lent_template
+from hamgr.kube.objects import lent_template
 from hamgr.store.requests import Request
 
 SINGLE = """\
@@ -56,11 +55,10 @@ class Rollout:
     def __init__(self, served, current, text=SINGLE):
         self.world, self.served, self.starts = World.at_rest(text), template_for(served), []
         self.workload = {"metadata": {"name": "db"}, "spec": {"template": template_for(current)}}
-        cache, workloads = Mock(), Workloads(None)
-        cache.get = lambda kind, name, _namespace="": {"metadata": {"name": name}} if kind is NODE else None
+        cache, workloads = Mock(), self.world.workloads
+        self.world.observations.node_object = lambda name: {"metadata": {"name": name}}
         cache.list.return_value = []
         workloads.known = lambda: {("default", "statefulset/db"): self.workload}
-        self.workloads = workloads
         self.care = DiskCare(self.world.parts, self.world.leader.disks, cache, workloads)
         for name, node in self.world.truth:
             if name.startswith("db"):
@@ -126,8 +124,7 @@ def test_planned_stop_is_refused_if_the_new_template_has_no_node(wanted, current
 
 def test_restart_is_not_refused_for_a_template_that_was_just_corrected():
     def read_again(_resources):
-        rollout.workload["spec"]["template"] = template_for("n3")
-        rollout.workloads.template_changes += 1
+        rollout.workload = rollout.workload | {"spec": {"template": template_for("n3")}}
 
     rollout = Rollout("n1", "typo")
     rollout.world.leader.disks.refresh_templates = read_again
