@@ -13,6 +13,7 @@ from hamgr.cib import history, rules
 from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, Cib, Node
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.node_rules import read_bars
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import ClusterState, WriteQueue
 from hamgr.planner.placement.assembly import Assembler
@@ -162,7 +163,7 @@ def test_the_records_are_copied_anew_only_when_something_has_changed(cluster_sta
         lambda: cluster_state.set_membership("n3", MembershipState.MEMBER),
         lambda: cluster_state.set_configured("n3", {"rack": "1"}),
         lambda: cluster_state.set_overrides(Overrides().option("maintenance-mode", "true")),
-        lambda: cluster_state.set_bars({"db": {"n1": "cordoned"}}),
+        lambda: cluster_state.set_rules(read_bars({"db": {"n1": "zone"}})),
         lambda: cluster_state.forget_node("n3"),
     ]
     before = cluster_state.records

@@ -20,6 +20,7 @@ from hamgr.controller.status.draft import Draft
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
+from hamgr.planner.facts import ClaimFacts
 
 ONE = """\
 cluster: test
@@ -76,9 +77,11 @@ ZONE_A = "PersistentVolume pv-1 is for nodes with zone=a"
 
 def barred(*nodes: str) -> World:
     """Where its disk cannot be attached."""
-    world = running()
-    world.cluster_state.set_bars({"db": dict.fromkeys(nodes, ZONE_A)})
-    world.transitions.reschedule("test")
+    world = World("cluster: test\nnodes: [n1, n2, n3]\nresources: [{id: db, agent: volume, params: {claim: data}}]")
+    term = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a"]}]}
+    pv = {"metadata": {"name": "pv-1"}, "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    world.leader.disks.describe_claims = lambda: {"default/data": ClaimFacts.of(None, pv)}
+    world.observations.node_object = lambda name: {"metadata": {"labels": {"zone": "b" if name in nodes else "a"}}}
     world.settle()
     return world
 

@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 from fixtures.leader_world import World, cluster_file
 
-from hamgr.cluster.pod_specs import find_bars
 from hamgr.clusterfile.load import ConfigError
 
 TERM = {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a"]}]}
@@ -57,7 +56,7 @@ def test_beside_whatever_is_not_refused_the_others_are_started_and_fail_over() -
         except ConfigError:
             continue
         taken += 1
-        find_bars(world.cluster.cib(), {"n1": NODE}, {}, {}, lambda *_: False, world.cluster.agents)
+        world.observations.node_object = lambda _name: NODE
         world.lose(node)
         world.settle()
         assert world.where("db") not in ([], [node]), text
