@@ -39,7 +39,7 @@ def await_move(shop, old):
     shop.live.wait(lambda: any(is_ready(pod) and uid_of(pod) != uid_of(old) for pod in shop.pods()), 150)
     (pod,) = shop.pods()
     assert node_of(pod) != node_of(old)
-    shop.live.wait(lambda: shop.live.status().protected[0].ready == (name_of(pod),))
+    shop.live.wait(lambda: [each.ready for each in shop.live.status().protected] == [(name_of(pod),)])
     return pod
 
 
@@ -54,12 +54,14 @@ def test_a_fence_and_a_crash_appear_in_every_report(live, shop):
     with shop.writing():
         assert "succeeded by level stop" in shop.run("fence", name_of(pod), "--yes")
         pod = await_move(shop, pod)
+        live.wait(lambda: not list_tainted(live))
         live.await_whole()
         live.sandbox.crash(node_of(pod))
         node = node_of(await_move(shop, pod))
     assert list_tainted(live) == [node_of(pod)]
     live.wait(lambda: json.loads(shop.run("incident", "-o", "json"))["over"])
-    (outage,) = (each for each in json.loads(shop.run("incident", "-o", "json"))["outages"] if each["resource"] == ID)
+    # If the leader was on the crashed node, the incident may include the fence just before.
+    *_, outage = (each for each in json.loads(shop.run("incident", "-o", "json"))["outages"] if each["resource"] == ID)
     assert outage["took_s"] > 0
     assert "tainted" not in shop.run("incident")
     assert f"{node_of(pod)}: not Ready" in shop.run("why", shop.name)
