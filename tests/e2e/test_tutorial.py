@@ -1,4 +1,4 @@
-"""The commands of docs/tutorial.md work as written. `make tutorial` also writes their output into the docs."""
+"""The commands of the tutorial and the task pages work as written. `make tutorial` writes their output there."""
 
 import os
 import re
@@ -11,12 +11,23 @@ import pytest
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/tutorial.md"
+TASK_PAGES = [
+    ROOT / f"docs/{name}.md" for name in ("protect", "adopt", "operations", "monitoring", "nodes", "templates")
+]
 BLOCK = re.compile(r"(```sh\n(.*?)```\n)(```text\n.*?```\n)?", re.DOTALL)
 SEPARATOR = "end-of-block\n"
 
 
-def test_the_tutorial(tmp_path):
-    commands = [block[2] for block in BLOCK.finditer(PAGE.read_text())]
+def list_commands(page):
+    return [block[2] for block in BLOCK.finditer(page.read_text())]
+
+
+def write_output(page, output):
+    page.write_text(BLOCK.sub(lambda m: m[1] + (f"```text\n{output[m[2]]}```\n" if m[3] else ""), page.read_text()))
+
+
+def run_commands(commands, tmp_path):
+    """Run the blocks in one shell, and return the standard output of each."""
     env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     env["HAMGR_SANDBOX_DIR"] = str(tmp_path / "sandbox")
     options = {"cwd": ROOT, "env": env, "capture_output": True, "text": True, "timeout": 500}
@@ -25,14 +36,30 @@ def test_the_tutorial(tmp_path):
     finally:
         subprocess.run(["hamgr", "sandbox", "down"], check=False, **options)
     assert done.returncode == 0, done.stdout + done.stderr
-    output = dict(zip(commands, done.stdout.split(SEPARATOR), strict=True))
+    return dict(zip(commands, done.stdout.split(SEPARATOR), strict=True))
+
+
+def test_the_tutorial(tmp_path):
+    output = run_commands(list_commands(PAGE), tmp_path)
     assert "deployment/mariadb stays down if its node dies" in output["hamgr doctor\n"]
     assert "1 of 1 ready" in output["hamgr status\n"]
     assert "fell silent" in output["hamgr incident\n"]
     assert "No acknowledged write can have been lost" in output["hamgr incident\n"]
     if os.environ.get("HAMGR_WRITE_DOCS"):
-        PAGE.write_text(BLOCK.sub(lambda m: m[1] + (f"```text\n{output[m[2]]}```\n" if m[3] else ""), PAGE.read_text()))
+        write_output(PAGE, output)
         summary, readme = output["hamgr incident\n"].partition("\n\n")[0], ROOT / "README.md"
         readme.write_text(
             re.sub(r"(?s)```text\n.*?```", lambda _: f"```text\n{summary}\n```", readme.read_text(), count=1)
         )
+
+
+def test_the_task_pages(tmp_path):
+    """They use the tutorial's database, which stays adopted until the end."""
+    commands = [command for page in TASK_PAGES for command in list_commands(page)]
+    commands.sort(key=lambda command: command.startswith("hamgr release"))
+    output = run_commands([list_commands(PAGE)[0], *commands], tmp_path)
+    assert "parked on" in output["hamgr status\n"]
+    assert "runs without hamgr" in output[commands[-1]]
+    if os.environ.get("HAMGR_WRITE_DOCS"):
+        for page in TASK_PAGES:
+            write_output(page, output)
