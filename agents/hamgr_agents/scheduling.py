@@ -7,10 +7,8 @@ binding, so a deposed leader cannot start it. A pod that is not admitted is dele
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import replace
 
 from hamgr.agent import ActionContext, ActionResult, ActionTimeout, Ocf
-from hamgr.executor.agent import PREVIEW
 from hamgr.kube.affinity import is_tolerated
 from hamgr.kube.errors import Forbidden, KubeError
 from hamgr.kube.nodes import taints
@@ -31,43 +29,16 @@ from hamgr.kube.objects import (
 from hamgr.kube.occupancy import Fit
 from hamgr.kube.occupants import Occupant
 from hamgr.kube.parked import GRACE_S
-from hamgr.kube.pod_rules import selects
 from hamgr.kube.pods import ADMISSION, delete_gracefully, explain_unschedulable, find, is_parked, is_ready, node_of
 from hamgr_agents.observation import access, settle
 
 PATIENCE_S = 20.0  # longer than kube-scheduler's back-off, and than its own failover
 _WITHDRAW_S = 3.0
 _PAUSE_S = 0.5
-_MALFORMED = (AttributeError, KeyError, TypeError, ValueError, ArithmeticError)  # the API server says what is wrong
 
 
 class NotAdmitted(Exception):
     """The pod cannot run on this node for now, and nothing of it is left."""
-
-
-def explain_misfit(ctx: ActionContext, wanted: Obj) -> str:
-    """Return why the node would probably not admit a pod that does not exist yet, or ""."""
-    if ctx.meta.get(PREVIEW) == "true":  # the workload's own pod may still hold the place
-        return ""
-    occupancy = access(ctx).cache.read_occupancy()
-    with suppress(*_MALFORMED):
-        pod = Occupant.of(wanted)
-        if pod.is_parked:
-            return Fit(occupancy, pod).explain_parking(ctx.node)
-        if pod.owner and (last := occupancy.latest.get(pod.owner)):  # only the API server resolves a priority class
-            pod = replace(pod, priority=last.priority, may_preempt=last.may_preempt)
-            return Fit(occupancy, pod).explain_start(ctx.node)
-    return ""
-
-
-def needs_scheduler(ctx: ActionContext, wanted: Obj) -> bool:
-    occupancy = access(ctx).cache.read_occupancy()
-    with suppress(*_MALFORMED):
-        pod = Occupant.of(wanted)
-        if pod.is_parked and any(selects(term, pod, pod, in_doubt=True) for term in pod.rules):
-            return False  # kube-scheduler would count the serving pod, which this one replaces
-        return Fit(occupancy, pod).depends_on_others(ctx.node)
-    return False
 
 
 def prepare_for_scheduler(ctx: ActionContext, wanted: Obj) -> Obj:

@@ -11,6 +11,7 @@ SHARED = "shared"  # its disk is another resource's
 CORDONED = "cordoned"  # or tainted for removal by an autoscaler
 EVACUATED = "evacuated"  # unlike the other bans, it also moves what runs well
 MISMATCH = "hamgr-cannot-run"  # the template or a disk selects other nodes
+EVICTING = "hamgr-evicted"  # a NoExecute taint
 CROWDED = "hamgr-does-not-fit"  # other pods are in the way, by a forecast
 REJECTED = "hamgr-not-admitted"  # Kubernetes has just rejected a pod there
 TAINTED = "tainted"
@@ -24,7 +25,7 @@ CLOSED = "closed"  # it keeps nothing off that node, and tells that something el
 INCOMPLETE = "incomplete"  # only a part of the clone instance that it must be with can run there
 NO_FENCE = "no-fence"  # no ban: a failure there blocks the resource and does not fence the node
 
-SHOWN_AS_BANS = (MISMATCH, CROWDED, REJECTED)
+SHOWN_AS_BANS = (MISMATCH, EVICTING, CROWDED, REJECTED)
 """These last, so the status lists them with the cluster file's bans, and no failover is expected to such a node."""
 
 

@@ -34,12 +34,16 @@ class Occupancy:
             if self.free.get(pod.node):
                 self.free[pod.node].subtract(pod.requests)
 
+    def list_hosts(self, owner: Owner | None) -> set[str]:
+        """Return the nodes on which an instance runs or starts."""
+        return {pod.node for pod in self.owned[owner] if pod.node and not (pod.is_parked or pod.is_leaving)}
+
     def find_obstacles(self, owner: Owner, nodes: Iterable[str], *, parked: bool = False) -> dict[str, str]:
         """Return the nodes that would not admit an instance's next pod, or its parked pod, each with the reason."""
         if owner not in self.latest:
             return {}
         fit = Fit(self, self.latest[owner])
-        running = {pod.node for pod in self.owned[owner] if not (pod.is_parked or pod.is_leaving)}
+        running = self.list_hosts(owner)
         explain = fit.explain_parking if parked else fit.explain_start
         return {node: why for node in nodes if node not in running and (why := explain(node))}
 
@@ -68,6 +72,9 @@ class Fit:
         """Return why it does not fit even after parked pods and pods of lower priority have made room."""
         return self._explain(node, lambda other: self._gives_way(other, node))
 
+    def explain_affinity(self, node: str) -> str:
+        return next(self._rules.explain_affinity(node, lambda other: other.is_parked or other.is_leaving), "")
+
     def explain_spread(self, node: str) -> str:
         return next(self._rules.explain_spread(node, lambda other: other.is_parked), "")
 
@@ -94,7 +101,10 @@ class Fit:
         return set()
 
     def _gives_way(self, other: Occupant, node: str) -> bool:
-        return other.is_parked or other.is_leaving or self._preempts(other, node)
+        """A parked pod keeps its place if one node's crash would make both pods start."""
+        hosts = self._occupancy.list_hosts
+        is_spare = other.is_parked and hosts(other.owner).isdisjoint(hosts(self.pod.owner))
+        return is_spare or other.is_leaving or self._preempts(other, node)
 
     def _preempts(self, other: Occupant, node: str) -> bool:
         return self.pod.may_preempt and other.node == node and other.priority < self.pod.priority

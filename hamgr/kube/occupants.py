@@ -71,7 +71,7 @@ class Occupant:
             affinity=tuple(_list_terms(spec, "podAffinity")),
             anti_affinity=tuple(_list_terms(spec, "podAntiAffinity")),
             spread=spread,
-            node_rules=_unpin(copy_node_rules(spec)) if spread and owner else {},
+            node_rules=read_template_rules(spec) if spread and owner else {},
         )
 
     @property
@@ -85,8 +85,9 @@ def _list_terms(spec: Obj, kind: str) -> Iterator[Obj]:
             yield term
 
 
-def _unpin(rules: Obj) -> Obj:
-    """Return the template's node rules: hamgr has appended its node's name to each term."""
+def read_template_rules(spec: Obj) -> Obj:
+    """Return the node rules of one of hamgr's pods without the pin, which is the last field of each term."""
+    rules = copy_node_rules(spec)
     required = rules.pop("affinity", {}).get("nodeAffinity", {}).get(REQUIRED, {})
     pinned = listed_in(required, "nodeSelectorTerms")
     terms = [term | {"matchFields": listed_in(term, "matchFields")[:-1]} for term in pinned]

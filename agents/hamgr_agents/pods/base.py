@@ -34,6 +34,7 @@ from hamgr.kube.pods import (
     judge_pod,
 )
 from hamgr.kube.volumes import claims_of
+from hamgr_agents.fit import needs_scheduler
 from hamgr_agents.monitoring import Answer, Patience
 from hamgr_agents.next_start import NextStart
 from hamgr_agents.observation import Due, access, ask_for, look_up, no_kubelet
@@ -47,7 +48,7 @@ from hamgr_agents.pod_template import (
     simple_template,
     workload_template,
 )
-from hamgr_agents.scheduling import Admission, needs_scheduler, prepare_for_scheduler
+from hamgr_agents.scheduling import Admission, prepare_for_scheduler
 from hamgr_agents.slow_start import find_work_to_finish
 
 UNCONFIRMED = "removed without its kubelet's confirmation"

@@ -10,11 +10,12 @@ from hamgr.kube.objects import ANNOTATION_PARKED, Obj, annotations_of, is_termin
 from hamgr.kube.parked import GRACE_S, why_refused
 from hamgr.kube.pods import delete_gracefully, find, has_ended, is_ours, is_parked, is_rejected, is_unbound, judge_pod
 from hamgr_agents.departure import why_it_may_start
+from hamgr_agents.fit import explain_misfit
 from hamgr_agents.observation import access
 from hamgr_agents.parking import let_it_wait, why_misled, why_not_park
 from hamgr_agents.pod_template import TemplateError, parked
 from hamgr_agents.pods.base import PodBase, is_outdated
-from hamgr_agents.scheduling import NotAdmitted, explain_misfit
+from hamgr_agents.scheduling import NotAdmitted
 
 
 class PodParking(PodBase):

@@ -29,6 +29,7 @@ from hamgr.kube.parked import GRACE_S
 from hamgr.kube.pods import PodState, delete_gracefully, is_ours, is_parked, is_ready, judge_pod, of_resource
 from hamgr.kube.workloads import is_adopted
 from hamgr_agents.admission import find_refusal
+from hamgr_agents.fit import explain_misfit, fits_elsewhere
 from hamgr_agents.observation import access
 from hamgr_agents.pod_template import TemplateError, parse_source
 from hamgr_agents.pods.monitor import PodMonitor
@@ -55,6 +56,10 @@ _NO_WAY_BACK = (
 
 class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
     """Wraps the actions on a pod with the choice of its template."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._passed_on: dict[str, str] = {}  # instance: the template whose trial one node has not admitted
 
     def check_start(self, ctx: ActionContext) -> ActionResult:
         """Check the current template, which a planned start tries first."""
@@ -85,6 +90,8 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
         except ActionTimeout:
             self._note_crash(ctx)
             raise
+        if result.only_here and template == history.served and (other := self._find_fitting_template(ctx, history)):
+            return self._try_template(ctx, history, other) or result
         if result.rc is Ocf.OK and history.rejected and template == history.served:
             return replace(result, reason=_describe_rollback(history), acted=True)
         if result.rc is not Ocf.OK and not result.waiting:
@@ -92,6 +99,23 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
                 return replace(result, reason=f"{result.reason}. {_NO_WAY_BACK}")
             self._note_crash(ctx)
         return result
+
+    def _find_fitting_template(self, ctx: ActionContext, history: TemplateHistory) -> Obj | None:
+        """Return the current template if it fits here. It may have been changed because the last one fits nowhere."""
+        with suppress(TemplateError):
+            current = self._current_template(ctx)
+            if history.served is None or current == history.served or has_other_claims(history.served, current):
+                return None
+            if not _find_downgrade(ctx, history, current) and not explain_misfit(ctx, self.wanted(_pin(ctx, current))):
+                return current
+        return None
+
+    def _pass_trial_on(self, ctx: ActionContext, new: Obj) -> bool:
+        """Return whether another node should try a template that was not admitted here. Only one more does."""
+        if self._passed_on.pop(ctx.name, "") == identify(new) or not fits_elsewhere(ctx, self.wanted(_pin(ctx, new))):
+            return False
+        self._passed_on[ctx.name] = identify(new)
+        return True
 
     def _start_template(self, ctx: ActionContext, template: Obj) -> ActionResult:
         result = super().start(_pin(ctx, template))
@@ -122,7 +146,7 @@ class PodRollout(PodStart, PodMonitor, PodStop, PodParking):
                 or not _is_made_of(last, new)
                 or not has_run_image(last, self.wanted(_pin(ctx, new)), images)
             ):
-                if not result.waiting or result.only_here:
+                if not result.waiting or (result.only_here and not self._pass_trial_on(ctx, new)):
                     self._reject(ctx, new, result.reason)
                     return None
                 _update(ctx, irreversible=False)

@@ -51,6 +51,7 @@ from hamgr.kube.pods import (
 from hamgr.kube.volumes import UnusableVolume, attachments_among, claims_of, is_for_one_writer
 from hamgr_agents.admission import find_refusal
 from hamgr_agents.departure import why_not_departed
+from hamgr_agents.fit import explain_broken_affinity, explain_misfit, fits_elsewhere
 from hamgr_agents.monitoring import sick_disk
 from hamgr_agents.next_start import missing_reference
 from hamgr_agents.observation import (
@@ -69,7 +70,7 @@ from hamgr_agents.observation import (
 from hamgr_agents.pod_template import TemplateError, TemplateNotThere
 from hamgr_agents.pods.base import PodBase, is_outdated_parked_pod, wait_for_kubelet
 from hamgr_agents.rivals import Rival, claims_of_disk, rivals
-from hamgr_agents.scheduling import NotAdmitted, explain_misfit, prepare_for_scheduler
+from hamgr_agents.scheduling import NotAdmitted, prepare_for_scheduler
 from hamgr_agents.slow_start import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 
 _PROGRESS_CHECK_S = 10.0
@@ -178,10 +179,16 @@ class PodStart(PodBase):
         wanted = self._wanted_or_why_not(ctx)
         if isinstance(wanted, ActionResult):
             return ActionResult(Ocf.ERR_GENERIC, wanted.reason)
-        if obstacle := self._missing(ctx, wanted) or find_refusal(ctx, wanted) or explain_misfit(ctx, wanted):
+        if obstacle := self._missing(ctx, wanted) or find_refusal(ctx, wanted) or self._find_misfit(ctx, wanted):
             self._next_start.recheck(ctx.name)
             return ActionResult(Ocf.ERR_GENERIC, obstacle)
         return ActionResult(Ocf.OK)
+
+    def _find_misfit(self, ctx: ActionContext, wanted: Obj) -> str:
+        """A restart that this node would not admit ends on another one, if there is any."""
+        why = explain_misfit(ctx, wanted)
+        is_restart = bool(why) and (pod := self._our_pod(ctx)) is not None and not is_parked(pod)
+        return "" if is_restart and fits_elsewhere(ctx, wanted) else why
 
     def _wanted_or_why_not(self, ctx: ActionContext) -> Obj | ActionResult:
         try:
@@ -224,6 +231,9 @@ class PodStart(PodBase):
             delete_gracefully(access(ctx).kube, pod)  # what waits must not come alive by itself
             return f"pod {name} must be deleted first: {missing}"
         if ANNOTATION_PARKED in annotations_of(pod):
+            if broken := explain_broken_affinity(ctx, pod):
+                delete_gracefully(kube, pod)
+                return f"parked pod {name} must be deleted first: {broken}"
             with _CLAIM_LOCKS.of(self._contested(ctx, pod)[0]):
                 if (rival := self._rival(ctx, pod)) is not None:
                     return self._beside(ctx, pod, rival)

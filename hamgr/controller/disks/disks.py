@@ -54,6 +54,9 @@ class Disks:
         disks = {} if self._cache is None else self.of(self._cluster.cib(), self._cache, more=served)
         return {"/".join(claim): ClaimFacts.of(*objects) for claim, objects in disks.items()}
 
+    def count_template_changes(self) -> int:
+        return self._workloads.template_changes
+
     def count_changes(self) -> int:
         """Return a number that grows when a claim or a volume changes."""
         return 0 if self._cache is None else self._cache.changes(PV, PVC)

@@ -13,7 +13,7 @@ import structlog
 from hamgr.cluster.pod_specs import Source
 from hamgr.kube.errors import KubeError, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET, Obj
+from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET, Obj, lent_template
 
 KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
 _LOOK_EVERY_S = 10.0
@@ -29,6 +29,7 @@ class Workloads:
         self._clock = clock
         self._lock = threading.Lock()
         self._known: dict[Source, Obj] = {}
+        self.template_changes = 0  # how often a read has found another template
         self._read_once: set[Source] = set()
         self._next_at = float("-inf")
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="workloads")
@@ -90,6 +91,7 @@ class Workloads:
             return  # what was known of it stays
         with self._lock:
             self._read_once.add(source)
+            self.template_changes += lent_template(found or {}) != lent_template(self._known.get(source, {}))
             if found is None:
                 self._known.pop(source, None)
             else:

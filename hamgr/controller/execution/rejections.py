@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from hamgr.planner.facts import Rejection
 
-_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 15.0, 60.0
-_REMEMBERED_S = 600.0  # or a resource that prefers the node would be stopped after each pause, to be rejected again
+_PAUSES_S = (15.0, 60.0, 240.0)  # the last only while the forecast sees the obstacle, and so would see its end
+# Each further attempt to reach a preferred node stops a running database, so they become rare.
+_REMEMBERED_S = (600.0, 4 * 3600.0, 24 * 3600.0)
 
 
 class _Entry(NamedTuple):
     why: str
     at: float
-    pause_s: float
+    repeats: int = 0
+    relapses: int = 0  # rejections after the entry had expired
+
+    def has_expired(self, now: float) -> bool:
+        return now - self.at >= _REMEMBERED_S[min(self.relapses, 2)]
+
+    def may_retry(self, now: float, *, is_forecast: bool) -> bool:
+        return now - self.at >= _PAUSES_S[min(self.repeats, 1 + is_forecast)]
 
 
 class Rejections:
@@ -26,9 +34,13 @@ class Rejections:
 
     def add(self, instance: str, node: str, why: str) -> bool:
         """Return whether the reason is new."""
-        known = self._entries.get((instance, node))
-        pause_s = min(2 * known.pause_s, _LONGEST_PAUSE_S) if known else _FIRST_PAUSE_S
-        self._entries[instance, node] = _Entry(why, self._clock(), pause_s)
+        known, now = self._entries.get((instance, node)), self._clock()
+        entry = _Entry(why, now)
+        if known and known.has_expired(now):
+            entry = entry._replace(relapses=known.relapses + 1)
+        elif known:
+            entry = _Entry(why, now, known.repeats + 1, known.relapses)
+        self._entries[instance, node] = entry
         return known is None or known.why != why
 
     def discard(self, instance: str, node: str) -> None:
@@ -37,7 +49,10 @@ class Rejections:
     def clear(self) -> None:
         self._entries.clear()
 
-    def list_recent(self) -> tuple[Rejection, ...]:
+    def list_recent(self, obstacles: Mapping[str, Collection[str]]) -> tuple[Rejection, ...]:
         now = self._clock()
-        self._entries = {key: each for key, each in self._entries.items() if now - each.at < _REMEMBERED_S}
-        return tuple(Rejection(*key, each.why, now - each.at >= each.pause_s) for key, each in self._entries.items())
+        return tuple(
+            Rejection(name, node, each.why, each.may_retry(now, is_forecast=node in obstacles.get(name, ())))
+            for (name, node), each in self._entries.items()
+            if not each.has_expired(now)
+        )

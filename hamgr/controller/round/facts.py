@@ -51,6 +51,7 @@ class FactGatherer:
         self._judged_records: Records | None = None  # None: the templates' nodes do not depend on the records
         self._obstacles: dict[str, dict[str, str]] = {}
         self._forecast, self._forecast_due_at = Memo[dict[str, dict[str, str]]](), -inf
+        self._template_changes = 0
         self._rejections: tuple[Rejection, ...] = ()
         self.backed_off: dict[str, str] = {}
 
@@ -106,7 +107,10 @@ class FactGatherer:
                 rejections.discard(*pair)
             if old != new:
                 self._transitions.ask_again("other pods have taken or freed room")
-        before, self._rejections = self._rejections, rejections.list_recent()
+        if self._template_changes != (changes := self._disks.count_template_changes()):
+            self._template_changes = changes
+            rejections.clear()
+        before, self._rejections = self._rejections, rejections.list_recent(self._obstacles)
         if set(before) - set(self._rejections):
             self._transitions.ask_again("a node may admit a pod again")
 
@@ -126,7 +130,7 @@ class FactGatherer:
             waits=self._waiting.list_reasons(),
             served=dict(self._disks.served),
             obstacles=self._obstacles,
-            rejections=self._waiting.rejections.list_recent(),
+            rejections=self._waiting.rejections.list_recent(self._obstacles),
         )
 
     def _describe_node(self, name: str) -> NodeFacts:

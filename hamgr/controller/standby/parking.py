@@ -471,6 +471,8 @@ class Parking:
         ended = {node_of(pod) for pod in pods if has_ended(pod)}
         warming = [node for node in sorted(staying.difference(warm, ended)) if self._may_warm(node)]
         able = wanted is not None and has_room and self._could_mount(wanted.node, pods, cache)
+        forbidden = self._room.obstacles.get(primitive.id, ())
+        warm, warming = ([node for node in nodes if node not in forbidden] for nodes in (warm, warming))
         stay = to_stay(wanted.node if wanted else "", warm, warming, able=able)
         is_unsettled = len(stay) > 1 or bool((stay & parked) - staying)
         (self._unsettled.add if is_unsettled else self._unsettled.discard)(primitive.id)

@@ -28,6 +28,7 @@ class Filter(NamedTuple):
 
 FILTERS = (
     Filter(codes.MISMATCH, Strength.NEVER, templates.exclude_mismatches),
+    Filter(codes.EVICTING, Strength.NEVER, nodes.exclude_evicting),
     Filter(codes.REJECTED, Strength.NEVER, neighbors.exclude_just_rejected),
     Filter(codes.WAITS, Strength.NEVER, agents.exclude_waiting),
     Filter(codes.SHARED, Strength.NEVER, disks.exclude_second_writers),

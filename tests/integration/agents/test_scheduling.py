@@ -1,13 +1,17 @@
 """The pod agent leaves admission to kube-scheduler wherever other pods matter."""
 
+from dataclasses import replace
+
 import pytest
-from fixtures.placement_table import HOST, require
+from fixtures.placement_table import HOST, make_pod, require
+from fixtures.replicated_set import MemoryRecord
 from fixtures.waiting import wait_until
 from hamgr_agents.pod import PodAgent
 from hamgr_agents.scheduling import prepare_for_scheduler
 
 from hamgr.agent import Ocf
-from hamgr.kube.objects import NODE, POD, annotations_of, is_terminating
+from hamgr.executor.agent import PLANNED_STOP
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD, annotations_of, is_terminating
 from hamgr.kube.pods import ADMISSION, find, is_ready
 
 PLAIN = {"containers": [{"name": "main", "image": "i"}]}
@@ -18,13 +22,19 @@ APART = PLAIN | require("podAntiAffinity", "db", HOST)
 @pytest.fixture
 def perform(world, context):
     for node in ("n1", "n2"):
+        world.kube.patch_merge(NODE.path(node), {"spec": {"taints": None}})
         world.kube.patch_merge(f"{NODE.path(node)}/status", {"status": {"allocatable": {"pods": "9", "memory": "1Gi"}}})
 
-    def perform(task, name, node, template):
-        ctx = context(name, node, template=template)
+    agent, history = PodAgent(), MemoryRecord()
+
+    def perform(task, name, node, template=None, **meta):
+        if template:
+            ctx = context(name, node, template=template)
+        else:
+            ctx = replace(context(name, node, 60, template_from="deployment/db"), templates=history, meta=meta)
         for kind in (NODE, POD):
             wait_until(lambda: is_current(ctx.cache, kind))  # noqa: B023
-        return PodAgent().perform(task, ctx)
+        return agent.perform(task, ctx)
 
     def is_current(cache, kind):
         listed = world.kube.list(kind.collection()).items
@@ -99,3 +109,44 @@ def test_a_parked_pod_makes_room_if_that_helps_and_it_is_not_needed(world, perfo
     result = perform("start", "db", "n2", {"containers": LARGE["containers"] + second})
     assert (result.rc is Ocf.OK, read(world, "other-n2") is None) == (not trouble, not trouble)
     assert not is_terminating(read(world, "other-n1"))
+
+
+def lend(world, spec):
+    template = {"metadata": {"labels": {"app": "db"}}, "spec": spec}
+    body = {"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": template}
+    if not world.kube.list(DEPLOYMENT.collection("default")).items:
+        world.kube.post(DEPLOYMENT.collection("default"), {"metadata": {"name": "db"}, "spec": body})
+    world.kube.patch_merge(DEPLOYMENT.path("db", "default"), {"spec": body})
+
+
+def test_a_smaller_template_rescues_a_database_without_room(world, perform):
+    lend(world, LARGE)
+    assert [perform(task, "db", "n1").rc for task in ("start", "stop")] == [Ocf.OK] * 2
+    assert perform("start", "other", "n1", LARGE).rc is Ocf.OK
+    assert perform("start", "db", "n1").only_here
+    lend(world, PLAIN)
+    assert perform("start", "db", "n1").rc is Ocf.OK
+
+
+@pytest.mark.parametrize(("second", "is_rolled_back"), [("n2", False), ("n1", True)])
+def test_a_larger_template_gets_one_more_node(world, perform, second, is_rolled_back):
+    lend(world, PLAIN)
+    assert perform("start", "db", "n1").rc is perform("start", "other", "n1", LARGE).rc is Ocf.OK
+    lend(world, LARGE)
+    assert perform("check-start", "db", "n1").rc is perform("stop", "db", "n1", **{PLANNED_STOP: "true"}).rc is Ocf.OK
+    assert perform("start", "db", "n1").only_here
+    result = perform("start", "db", second)
+    assert (result.rc, result.acted) == (Ocf.OK, is_rolled_back)
+
+
+def test_a_parked_pod_is_not_taken_over_beside_a_pod_that_it_repels(world, perform):
+    world.kube.patch_merge(NODE.path("n2"), {"metadata": {"labels": {HOST: "n2"}}})
+    world.kube.patch_merge(f"{NODE.path('n2')}/status", {"status": {"allocatable": {"pods": "8"}}})
+    world.add_volume("data")
+    template = APART | {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}
+    assert perform("start", "db", "n1", template).rc is perform("park", "db", "n2", template).rc is Ocf.OK
+    neighbor = make_pod("db", "neighbor", {"nodeName": "n2"})
+    neighbor["metadata"]["annotations"] = {"hamgr.io/test": "the scripted cluster sees only marked pods"}
+    world.kube.post(POD.collection("default"), neighbor)
+    assert perform("stop", "db", "n1", template).rc is Ocf.OK
+    assert perform("start", "db", "n2", template).reason.endswith("anti-affinity with pod default/neighbor-db")

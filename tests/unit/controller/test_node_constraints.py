@@ -94,7 +94,8 @@ def test_a_node_that_kubernetes_does_not_know_is_not_started_on() -> None:
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_a_taint_that_the_template_does_not_tolerate_keeps_it_off(effect: str) -> None:
     assert [(rule.code, rule.why) for rule in rules(n2=tainted("gpu", effect))] == [
-        ("tainted", f"node n2 has the taint gpu:{effect}")
+        (code, f"node n2 has the taint gpu:{effect}")
+        for code in (["hamgr-evicted", "tainted"] if effect == "NoExecute" else ["tainted"])
     ]
 
 

@@ -97,3 +97,18 @@ def test_instances_of_a_set_share_a_node_until_another_has_room(monkeypatch):
     found.clear()
     run(world, (), 10)
     assert {*world.where("db:0"), *world.where("db:1")} == {first, third}
+
+
+def test_attempts_to_reach_a_preferred_node_become_rare():
+    run(world := World(FILE), {"n1"}, 5)
+    attempts = []
+    for _ in range(3):
+        world.time += 601
+        attempts.append("n1" in run(world, {"n1"}, 8))
+    assert attempts == [True, False, False]
+
+
+def test_a_changed_workload_ends_the_pause():
+    run(world := World(FILE), NODES, 8)
+    world.workloads.template_changes += 1
+    assert run(world, (), 4) == ["n1"]

@@ -67,3 +67,9 @@ def test_only_relevant_changes_make_a_new_occupancy():
     assert census.read_occupancy(NODES) is before
     census.keep_only(())
     assert census.read_occupancy(NODES).pods == []
+
+
+def test_two_databases_of_one_node_cannot_count_on_the_same_room():
+    spec = request("full")
+    others = make_own("x", spec, "n3", "x"), parked(make_own("x", spec, "n1", "x"))
+    assert list(forecast(count(make_own("full", spec, "n3"), *others))) == ["n1"]
