@@ -167,6 +167,8 @@ class ClusterState:
     def _load_node(self, node: str, value: Mapping[str, Any]) -> None:
         cluster_state = checked(history.from_json({**value, "name": node}))
         membership, fence = MembershipState(value.get("standing", MembershipState.UNSEEN)), value.get("fence")
+        if membership is MembershipState.UNSEEN and value.get("offline") is True:
+            membership = MembershipState.OFFLINE
         configured = _texts(value.get("configured") or {})
         if not (fence is None or isinstance(fence, str)):
             raise ValueError("its fence is not a string")
@@ -373,7 +375,13 @@ class ClusterState:
 
     def _write_node(self, node: str) -> None:
         plain = history.to_json(replace(self.state(node), resources=()))
-        beside = {"standing": str(self.membership(node)), "fence": self._settled_fence.setdefault(node, "")}
+        beside: dict[str, Json] = {
+            "standing": str(self.membership(node)),
+            "fence": self._settled_fence.setdefault(node, ""),
+        }
+        if self.membership(node) is MembershipState.OFFLINE:
+            # Earlier releases discard a record with an unknown standing, and would then fence the node.
+            beside |= {"standing": str(MembershipState.UNSEEN), "offline": True}
         if unfenced := self.unfenced(node):
             beside["unfenced"] = unfenced
         self._journal.put(NODES + node, {**plain, **beside, "configured": dict(self.configured(node))})
