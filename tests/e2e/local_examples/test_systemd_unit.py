@@ -112,6 +112,14 @@ def test_a_broken_unit_file_needs_no_fence(nodes):
     assert "cannot load broken.service: bad-setting" in n1.hamgr("events")
 
 
+def test_starting_the_resources_unit_undoes_its_stop(nodes):
+    n1, _ = nodes
+    n1.check("systemctl", "stop", "hamgr-resources")
+    n1.check("test", "-e", "/run/hamgr-execd/shutdown")
+    n1.check("systemctl", "start", "hamgr-resources")
+    wait_until(lambda: "n1 is no longer shutting down" in n1.hamgr("events"), 60)
+
+
 def test_poweroff_moves_the_resources_first_and_needs_no_fence(nodes):
     n1, n2 = nodes
     n1.check("systemctl", "start", "found")
@@ -121,5 +129,5 @@ def test_poweroff_moves_the_resources_first_and_needs_no_fence(nodes):
     n1.run("systemctl", "start", "--no-block", "--job-mode=replace-irreversibly", "poweroff.target")
     wait_until(lambda: "n1 has shut down cleanly" in n2.hamgr("events"), 60, lambda: n2.hamgr("events"))
     assert [n2.show(unit, "ActiveState") for unit in ("reports", "found")] == ["active", "active"]
-    assert "failed" not in n2.hamgr("events").partition("n1 is shutting down")[2]
+    assert "failed" not in n2.hamgr("events").rpartition("n1 is shutting down")[2]
     assert json.loads(n2.hamgr("status", "-o", "json"))["fencing"] == []
