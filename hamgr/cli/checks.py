@@ -8,7 +8,7 @@ from hamgr.api.exits import Exit
 from hamgr.api.status import StatusDoc
 from hamgr.cli.cluster_file import bundle_notes, problems_in
 from hamgr.cli.exits import CommandError
-from hamgr.cli.local_agents import list_unfenced_drbd, list_unmonitored
+from hamgr.cli.local_agents import list_imported_drbd_bans, list_unmonitored
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.store.store import Store
 
@@ -28,7 +28,7 @@ def notes(cluster_file: ClusterFile) -> list[str]:
 
     return [
         *bundle_notes(cluster_file),
-        *list_unfenced_drbd(cluster_file),
+        *list_imported_drbd_bans(cluster_file),
         *list_unmonitored(cluster_file),
         *loose_disks(cluster_file.to_live_cib(), cluster_file.agents),
         *readers_beside_writers(cluster_file.to_live_cib(), cluster_file.agents),

@@ -50,10 +50,10 @@ def list_unmonitored(cluster_file: ClusterFile) -> Iterator[str]:
             yield f"resource {each.id} is not monitored while promoted: add a monitor with `role: Promoted`"
 
 
-def list_unfenced_drbd(cluster_file: ClusterFile) -> Iterator[str]:
-    for each in primitives(cluster_file.to_live_cib()):
-        if name_of(each.agent) == "ocf:linbit:drbd":
+def list_imported_drbd_bans(cluster_file: ClusterFile) -> Iterator[str]:
+    for each in cluster_file.to_live_cib().constraints:
+        if each.id.startswith("drbd-fence-by-handler"):
             yield (
-                f"resource {each.id}: hamgr does not support DRBD's crm-fence-peer handler. If replication breaks and "
-                "the primary then fails, the stale copy can be promoted, which loses acknowledged writes"
+                f"constraint {each.id} prevents a failover, and DRBD cannot remove it from the cluster file: "
+                "delete it once both copies are UpToDate"
             )

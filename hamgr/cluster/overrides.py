@@ -14,6 +14,7 @@ from hamgr.cib.instances import base_of
 from hamgr.cib.model import Bundle, Cib, Clone, Group, Location, Node, NvSet, Primitive, Resource, Ticket
 from hamgr.cib.scores import INFINITY
 from hamgr.cib.typed import checked
+from hamgr.cluster.pins import PIN_PREFIX, list_pins
 from hamgr.cluster.tree import tree, whole_of
 
 _FIRST = INFINITY  # an override's set is looked at before every configured one
@@ -229,7 +230,7 @@ class Overrides:
             self.apply_options(cib),
             nodes=tuple(self._node(node) for node in cib.nodes),
             resources=tuple(self._resource(resource) for resource in cib.resources),
-            constraints=(*cib.constraints, *locations),
+            constraints=(*cib.constraints, *locations, *(pin.build_location(cib) for pin in list_pins(self.resources))),
             tickets=(*cib.tickets, *self.tickets.values()),
         )
 
@@ -308,8 +309,9 @@ class Overrides:
 
 
 def _split_utilization(values: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    plain = {name: value for name, value in values.items() if not name.startswith(UTILIZATION_PREFIX)}
-    return plain, {name.removeprefix(UTILIZATION_PREFIX): value for name, value in values.items() if name not in plain}
+    plain = {name: value for name, value in values.items() if not name.startswith((UTILIZATION_PREFIX, PIN_PREFIX))}
+    used = (name for name in values if name.startswith(UTILIZATION_PREFIX))
+    return plain, {name.removeprefix(UTILIZATION_PREFIX): values[name] for name in used}
 
 
 def _switch_id(clone: str) -> str:

@@ -12,6 +12,7 @@ import structlog
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.addresses import AddressLifetimes, has_lifetime
 from hamgr.execd.classes import lsb, ocf, systemd
+from hamgr.execd.drbd import DRBD_AGENT, check_drbd_settings
 from hamgr.execd.helpers.refusals import RefusedCalls, find_bypass
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.policy import find_refusal
@@ -45,6 +46,7 @@ class Actions:
     addresses: AddressLifetimes
     environment: Mapping[str, str] = field(default_factory=dict)
     refused: RefusedCalls | None = None
+    drbd_hazards: dict[str, str] = field(default_factory=dict)  # by instance, as of its last action
 
     def perform(self, call: Call, launcher: Launcher) -> Reply:
         """Raises Cancelled."""
@@ -144,6 +146,8 @@ class Actions:
             return
         is_promoted = call.task == "promote" or reply.rc in (Ocf.RUNNING_PROMOTED, Ocf.DEGRADED_PROMOTED)
         self.ledger.save(Instance(known.call if known else call, is_promoted or "clone_max" not in call.meta))
+        if call.agent == DRBD_AGENT:
+            self.drbd_hazards[call.instance] = check_drbd_settings(call, self.helpers)
         if has_lifetime(call):
             self.addresses.hold(call)
 

@@ -74,7 +74,10 @@ def serve(
 
         def describe() -> Presence:
             serves = any(instance.serves for instance in ledger.list_all())
-            return Presence(boot_id, serves, shuts_down=shutdown.is_made(), refused_calls=refused.list_all())
+            hazards = {name: why for name, why in actions.drbd_hazards.copy().items() if why and ledger.get(name)}
+            return Presence(
+                boot_id, serves, shuts_down=shutdown.is_made(), refused_calls=refused.list_all(), drbd_hazards=hazards
+            )
 
         closer = threading.Thread(target=_work_until, args=(stop, quorum, lanes), daemon=True)
         closer.start()

@@ -20,7 +20,7 @@ MIGRATIONS = "executors/migrations/"  # INSTANCE, on no lease
 UPDATES = "executors/updates/"  # ID; the leader deletes it when it has recorded the update
 
 TRANSIENT, PERMANENT, PROPERTY, UTILIZATION, BAN = "transient", "permanent", "property", "utilization", "ban"
-NODE_UTILIZATION, REPROBE = "node-utilization", "reprobe"
+NODE_UTILIZATION, REPROBE, PIN = "node-utilization", "reprobe", "pin"
 PRIVATE_PREFIX = "#private-"
 """Marks a transient attribute that the scheduler is not asked about."""
 SHUTDOWN = "shutdown"
@@ -50,6 +50,7 @@ class Presence:
     has_ended: bool = False  # with nothing running; the key only bridges a restart
     shuts_down: bool = False
     refused_calls: Mapping[str, str] = field(default_factory=dict)  # instance: a helper call that got no answer
+    drbd_hazards: Mapping[str, str] = field(default_factory=dict)  # instance: what is unsafe in drbd.conf
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +92,7 @@ class Migration:
 class Update:
     """A value that an agent sets, or deletes with None.
 
-    `owner` is the node of an attribute, or the resource of a utilization, ban or reprobe. A ban's `name` is the node.
+    `owner` is the node of an attribute, and otherwise a resource. A ban's `name` is the node.
     """
 
     kind: str

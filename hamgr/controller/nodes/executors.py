@@ -54,8 +54,11 @@ class Executors:
         return "" if self.is_running(node) else f"hamgr-execd is not running on {node}"
 
     def list_findings(self, configured: Container[str]) -> Iterator[Finding]:
-        """Yield one for each configured instance whose agent has made a helper call that hamgr cannot answer."""
+        """Yield what the executors report about their instances."""
         for node in sorted(self.present.copy().keys() & self.reports.copy().keys()):
+            for instance, why in self.reports[node].drbd_hazards.items():
+                text = f"DRBD resource {instance} on {node}: {why} (docs/drbd.md)"
+                yield Finding("drbd-unsafe", text, resource=instance, node=node)
             for instance, why in self.reports[node].refused_calls.items():
                 if instance in configured:
                     text = (

@@ -18,6 +18,7 @@ from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHARED, SHOWN_AS_BANS, WAITS
+from hamgr.cluster.pins import list_pins
 from hamgr.controller.apart import Submit
 from hamgr.controller.fencing.unfenceable import unfenceable
 from hamgr.controller.leader import Leader
@@ -382,6 +383,7 @@ class Reporter:
         yield from self._unfenceable()
         if not idle:
             yield from self._executors.list_findings(self._cluster.configured.primitives)
+            yield from (pin.build_finding() for pin in list_pins(self._cluster_state.overrides.resources))
         yield from self._others()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)

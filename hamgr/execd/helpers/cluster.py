@@ -11,9 +11,10 @@ from functools import lru_cache
 import structlog
 
 from hamgr.cib.model import Cib
+from hamgr.cluster.pins import Pin, list_pins
 from hamgr.cluster.state import STATE, recorded
 from hamgr.clusterfile.load import load_yaml
-from hamgr.local.protocol import UPDATES, Update
+from hamgr.local.protocol import PIN, UPDATES, Update, parse
 from hamgr.store.errors import StoreError, StoreUnavailable
 from hamgr.store.revisions import CONFIG
 from hamgr.store.store import Store
@@ -59,6 +60,13 @@ class ClusterAccess:
         """Return the configuration without overrides."""
         return _load_configuration(self._store.read(CONFIG).value(CONFIG, {}).get("text", ""), frozenset())
 
+    def read_pins(self) -> list[Pin]:
+        """Raises StoreUnavailable while a change waits for the leader: a pin that is about to go protects nothing."""
+        waiting = (parse(Update, value) for value in self._store.read(UPDATES).values.values())
+        if any(update and update.kind == PIN for update in waiting):
+            raise StoreUnavailable("the leader has not recorded an earlier change of a constraint")
+        return list(list_pins(recorded(self._store.read(STATE)).overrides.resources))
+
     def _fetch_cib(self) -> Cib:
         found = self._store.read_each((CONFIG, STATE))
         records = recorded(found[STATE]).records
@@ -71,7 +79,8 @@ class ClusterAccess:
         self._store.transact(puts={key: asdict(replace(update, sender=self.node, boot_id=self._boot_id))})
         while self._store.get(key) is not None:
             if time.monotonic() > deadline:
-                self._store.transact(deletes=(key,))
+                if update.kind != PIN:  # the leader may have read it, so `read_pins` must still see it
+                    self._store.transact(deletes=(key,))
                 raise StoreUnavailable(f"no leader has recorded {update.name} within {_WRITE_TIMEOUT_S:g} s")
             time.sleep(_POLL_S)
 

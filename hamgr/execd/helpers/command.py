@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from hamgr.cib.model import Cib
 from hamgr.execd.helpers.cluster import ClusterAccess
 
-USAGE, NO_ATTRIBUTE, NOT_CONNECTED, NO_SUCH_OBJECT = 64, 78, 102, 105  # as Pacemaker's commands exit
+USAGE, NO_ATTRIBUTE, NOT_CONNECTED, NO_SUCH_OBJECT, EXISTS = 64, 78, 102, 105, 108  # as Pacemaker's commands exit
 
 
 class CommandFailed(Exception):

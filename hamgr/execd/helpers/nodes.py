@@ -1,11 +1,13 @@
-"""crm_node and pacemakerd."""
+"""crm_node, crmadmin and pacemakerd."""
 
 from __future__ import annotations
 
 from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.cluster.tree import attributes_of
-from hamgr.execd.helpers.command import CommandFailed, Invocation
+from hamgr.execd.helpers.command import NOT_CONNECTED, CommandFailed, Invocation
+
+_VERSION = "Pacemaker 2.1.5\nEmulated by hamgr-execd"
 
 
 def crm_node(call: Invocation) -> str:
@@ -31,8 +33,20 @@ def number_nodes(cib: Cib) -> dict[str, str]:
     return {node.name: attributes_of(node).get("nodeid", str(place)) for place, node in enumerate(cib.nodes, 1)}
 
 
+def crmadmin(call: Invocation) -> str:
+    options = call.parse("status S=", "timeout t=", "version $")
+    if "version" in options:
+        return _VERSION
+    if "status" not in options:
+        raise CommandFailed("it needs --status")
+    node = options["status"]
+    if not history.node_state(call.cluster.read_cib(), node.lower()).crmd:
+        raise CommandFailed(f"node {node} is not online", NOT_CONNECTED)
+    return f"Controller on {node} in state S_IDLE: ok"
+
+
 def pacemakerd(call: Invocation) -> str:
     """Agents ask for the version to learn whether they can use crm_node."""
     if not call.parse("version $"):
         raise CommandFailed("it needs --version")
-    return "Pacemaker 2.1.5\nEmulated by hamgr-execd"
+    return _VERSION

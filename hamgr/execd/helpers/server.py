@@ -35,11 +35,10 @@ COMMANDS: Mapping[str, Callable[[Invocation], str]] = {
     "crm_mon": status.crm_mon,
     "crm_node": nodes.crm_node,
     "crm_resource": resources.crm_resource,
+    "crmadmin": nodes.crmadmin,
     "pacemakerd": nodes.pacemakerd,
     # These must not reach a Pacemaker that is still installed.
-    **dict.fromkeys(
-        ("crm_failcount", "crm_simulate", "crm_standby", "crm_ticket", "crmadmin", "stonith_admin"), _refuse
-    ),
+    **dict.fromkeys(("crm_failcount", "crm_simulate", "crm_standby", "crm_ticket", "stonith_admin"), _refuse),
 }
 
 

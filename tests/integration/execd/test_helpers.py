@@ -52,6 +52,9 @@ class Cluster(ClusterAccess):
     def read_applied_file(self):
         return CIB
 
+    def read_pins(self):
+        return []
+
     def write(self, update):
         executors = SimpleNamespace(get_boot_id=lambda _: "boot")
         parts = SimpleNamespace(cluster_state=self, executors=executors, transitions=self.transitions, now=float)
@@ -222,10 +225,13 @@ def test_the_monitor_of_pgsqlms_gets_its_answers_without_etcd(cluster):
         "attrd_updater -n a -v 1 -D",
         "attrd_updater -n a -v 1 -d soon",
         "attrd_updater -v 1",
-        "cibadmin -C -o constraints -X '<rsc_location/>'",  # DRBD's fence-peer handler
+        "cibadmin -C -o constraints -X '<rsc_location/>'",
+        "cibadmin -C -o constraints -X '<rsc_location'",
+        """cibadmin -C -o constraints -X '<rsc_location id="a" rsc="set" node="n1" score="1"/>'""",
+        """cibadmin -D -X '<primitive id="vm"/>'""",
         "cibadmin -Q --xpath //constraints",
         "cibadmin -Q --xpath //node_state//lrm_resource",
-        "crmadmin -S n2",
+        "crmadmin -D",
         "crm_attribute -t rsc_defaults -n a -v 1",
         "crm_attribute -n a -v",
         "crm_attribute -n a -v 1 more",

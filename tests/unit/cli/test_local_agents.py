@@ -21,7 +21,6 @@ def installed(tmp_path, monkeypatch):
         (RESOURCE.replace("monitor", "moniter"), 78, "has no action 'moniter'"),
         ("{id: a, agent: 'upstart:cron'}", 78, "cannot run upstart:cron"),
         ("{id: a, agent: 'service:cron'}", 0, "has no monitor"),
-        ("{id: a, agent: 'ocf:linbit:drbd'}", 0, "the stale copy can be promoted"),
         (f"{ADDRESS % ('a', '::1')}, {ADDRESS % ('b', ':0::1')}", 78, "2001:db8::1 already belongs to resource a"),
         (f"{ADDRESS % ('a', '::1')}, {ADDRESS % ('b', '::2')}", 0, "has no monitor"),
         (RESOURCE.replace("Scripted", "scripted"), 0, f"did you mean {AGENT}?"),
@@ -38,3 +37,13 @@ def test_verify_names_the_mistake(tmp_path, capsys, resource, code, text):
 def test_agents_suggests_the_full_name(capsys):
     assert main(["agents", "scripted"]) != 0
     assert f"did you mean {AGENT}?" in capsys.readouterr().err
+
+
+def test_verify_warns_of_an_imported_drbd_constraint(tmp_path, capsys):
+    file = tmp_path / "cluster.yaml"
+    file.write_text(
+        "cluster: c\nnodes: [n1, n2]\nresources: [{id: a, agent: dummy}]\n"
+        "constraints: [location: {id: drbd-fence-by-handler-r0-a, resource: a, node: n2, score: -INFINITY}]\n"
+    )
+    assert main(["verify", str(file)]) == 0
+    assert "delete it once both copies are UpToDate" in capsys.readouterr().err

@@ -5,6 +5,7 @@ from __future__ import annotations
 from hamgr.cib import history
 from hamgr.cluster.membership import UP
 from hamgr.cluster.overrides import UTILIZATION_PREFIX, Overrides, Signature
+from hamgr.cluster.pins import PIN_PREFIX, list_pins
 from hamgr.controller.execution.local.lifecycle import reprobe
 from hamgr.controller.parts import Parts
 from hamgr.local import protocol
@@ -44,4 +45,6 @@ def _override(overrides: Overrides, update: Update) -> Overrides:
             return overrides.resource_meta(update.owner, UTILIZATION_PREFIX + update.name, update.value)
         case protocol.BAN:
             return overrides.ban(update.owner, update.name)
+        case protocol.PIN if update.value is None or all(p.id != update.name for p in list_pins(overrides.resources)):
+            return overrides.resource_meta(update.owner, PIN_PREFIX + update.name, update.value)
     return overrides
