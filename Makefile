@@ -25,10 +25,10 @@ setup: ## install Debian packages and the virtual environment
 setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
 	@tools/setup-real pg_ctlcluster:postgresql psql:postgresql-client
 
-ifneq ($(filter classic vm,$(SET)),)
+ifneq ($(filter classic vm drbd,$(SET)),)
 demo: demo-$(SET)
 else
-demo: $(SETUP_BACK_END) ## measure the outages of a protected and an adopted MariaDB (DEMO_ARGS=--trace: all events; SET=replicated: master and replica; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
+demo: $(SETUP_BACK_END) ## measure the outages of a protected and an adopted MariaDB (DEMO_ARGS=--trace: all events; SET=replicated: primary and replica; SET=classic, vm or drbd: without Kubernetes; BASELINE=1: compare with plain Kubernetes; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.demo $(BACK_END) $(if $(SET),--set $(SET)) $(if $(BASELINE),--baseline) $(DEMO_ARGS)
 endif
 
@@ -193,7 +193,12 @@ demo-vm: setup-vm ## the same as `make demo SET=vm`: a libvirt guest is migrated
 	@$(BIN)/python -m hamgr_sandbox.classic.vm.demo $(DEMO_ARGS)
 
 setup-local-examples: setup-tests setup-vm
-	@tools/setup corosync:corosync pacemakerd:pacemaker ping:iputils-ping xmllint:libxml2-utils pg_ctlcluster:postgresql /usr/lib/ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf
+	@tools/setup corosync:corosync pacemakerd:pacemaker ping:iputils-ping xmllint:libxml2-utils pg_ctlcluster:postgresql /usr/lib/ocf/resource.d/heartbeat/pgsqlms:resource-agents-paf drbdadm:drbd-utils
 
 test-local-examples: setup-local-examples ## run the examples for libvirt, PostgreSQL, ping and systemd, and a cut-over from Pacemaker (root)
 	$(BIN)/pytest tests/e2e/local_examples $(PYTEST_ARGS)
+
+.PHONY: demo-drbd
+demo-drbd: ## the same as `make demo SET=drbd`: MariaDB on DRBD in two emulated machines, through a crash, a reboot, a watchdog reset and a cut link (root)
+	@tools/setup qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap
+	@$(BIN)/python -m hamgr_sandbox.classic.drbd.demo $(DEMO_ARGS)

@@ -28,7 +28,7 @@ innodb-log-file-size=8M
 innodb-flush-log-at-trx-commit=1
 init-file={NODE_DIR}/init.sql
 """
-_SCHEMA = f"""CREATE DATABASE IF NOT EXISTS demo;
+SCHEMA = f"""CREATE DATABASE IF NOT EXISTS demo;
 CREATE TABLE IF NOT EXISTS {Writer.TABLE} (number BIGINT PRIMARY KEY, server TEXT);
 CREATE USER IF NOT EXISTS demo;
 GRANT SELECT, INSERT ON demo.* TO demo;
@@ -47,7 +47,7 @@ class DatabasePair(LocalCluster):
         """Set MariaDB up on the nodes and the disk, and return the example with the sandbox's parameters."""
         for node in self.nodes:
             self.run(node, _INSTALL)
-            for name, text in {"my.cnf": _SERVER_SETTINGS, "init.sql": _SCHEMA}.items():
+            for name, text in {"my.cnf": _SERVER_SETTINGS, "init.sql": SCHEMA}.items():
                 (locate(self.sandbox.layout, node) / name).write_text(text)
         self.run(self.nodes[0], _COPY_TO_DISK)
         document: dict[str, Any] = yaml.safe_load((examples.EXAMPLES / "classic-pair.yaml").read_text())

@@ -1,0 +1,1 @@
+"""MariaDB on DRBD in two emulated Debian machines."""
