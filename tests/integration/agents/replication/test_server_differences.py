@@ -8,12 +8,14 @@ import pytest
 from fixtures.databases import needs_mariadb
 from fixtures.replicated_set import ReplicatedSet, started
 from fixtures.waiting import wait_until
+from hamgr_agents.audit import Findings, audit_failover_settings, audit_tables
 from hamgr_agents.replication import versions
 from hamgr_agents.replication.binlog_space import audit_binlog_space
 from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.settings import APPLIER_GUARD, INIT_FILE
 from hamgr_agents.replication.switchover import check_successor
 from hamgr_agents.sql import Session
+from hamgr_agents.template_history import REFUSED
 
 pytestmark = needs_mariadb
 SUPPORTED = ["10.11.9", "10.11.19", "11.4.3", "11.8.2", "12.0.2", "12.3.1"]
@@ -36,6 +38,38 @@ def test_a_new_set_refuses_other_releases_before_it_touches_the_disk(tmp_path, v
     data.mkdir(exist_ok=True)
     (data / INIT_FILE).write_text("DO 0")
     assert subprocess.run(command, env=env, check=False).returncode == 0, "a set that has run still starts"
+    for last, code in (("10.11.6", 0), ("10.11.19", REFUSED if refused and version != "none" else 0)):
+        log = bytes(25) + f"{last}-MariaDB".encode()
+        (data / "log.000007").write_bytes(log)
+        assert subprocess.run(command, env=env, check=False).returncode == code, f"after {last}"
+        assert ((data / "log.000007").read_bytes() == log) == bool(code)
+
+
+@pytest.mark.parametrize("name", ["log_bin_index", "relay_log_index", "relay_log_info_file"])
+def test_a_log_index_outside_the_data_directory_is_refused_and_reported(databases, name):
+    made = ReplicatedSet(databases(1))
+    (server,) = made.databases
+    server.kill()
+    (server.home / "my.cnf").write_text(f"[mysqld]\n{name} = {server.home}/elsewhere.index\n")
+    server.start()
+    with pytest.raises(Refused, match=f"remove {name} = "):
+        made.promote(0)
+    with server.session() as session:
+        assert name in audit_tables(session, replicated=True).risks[0]
+
+
+def test_a_thread_pool_and_an_encrypted_log_are_reported(databases):
+    (server,) = databases(1)
+    with server.session() as session:
+        assert audit_failover_settings(session) == Findings()
+    server.kill()
+    (server.home / "keys").write_text(f"1;{'ab' * 32}\n")
+    keys = ("--plugin-load-add=file_key_management", f"--file-key-management-filename={server.home}/keys")
+    server.start("--thread-handling=pool-of-threads", "--encrypt-binlog", *keys)
+    with server.session() as session:
+        found = audit_failover_settings(session)
+    assert "pool-of-threads" in found.risks[0]
+    assert "encrypt_binlog" in found.notes[0]
 
 
 def test_an_unsupported_server_is_promoted_only_in_a_failover(databases):
