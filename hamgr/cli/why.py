@@ -21,9 +21,8 @@ from hamgr.cli.render import protected
 from hamgr.cli.render import why as render
 from hamgr.cli.screen import fitted
 from hamgr.cli.status import fetch
-from hamgr.cluster.node_rules import NodeRule
 from hamgr.planner.fence_cost import describe_slow_storage
-from hamgr.planner.preview import roles_of
+from hamgr.planner.preview import explain_node_rules, roles_of
 from hamgr.planner.result import Wait
 from hamgr.planner.stages import plan
 from hamgr.planner.waits import explain_waits
@@ -78,7 +77,7 @@ def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
     planned = plan(live.snapshot)
     work = run(planned.cib, live.now, explain=True)
     placed = explain_placement(work, resource, keep_steps=output != TEXT)
-    found = [_explain_node_rules(account, planned.records.rules) for account in placed]
+    found = [explain_node_rules(account, planned.records.rules) for account in placed]
     names = {name for account in found for name in (account.resource, base_of(account.resource))}
     waits = [wait for wait in explain_waits(live.snapshot, planned) if wait.resource in names]
     findings = _select_findings(live.status, found, waits)
@@ -110,21 +109,6 @@ def _explain_workload(store: Store, workload: WorkloadStatus, node: str, output:
         failover = protected.judge_failover(status, workload)
         click.echo(as_document({"workload": complete(workload), "failover": failover, "findings": findings}, output))
     return Exit.OK
-
-
-def _explain_node_rules(account: Account, rules: Sequence[NodeRule]) -> Account:
-    """Add each rule's reason to its step. The scheduler knows a rule only as a location that is in no cluster file."""
-    candidates = []
-    for candidate in account.candidates:
-        reasons = {replace(rule, node=rule.node or candidate.node).id: rule.why for rule in rules}
-        steps = tuple(
-            replace(step, data={**step.data, "why": text})
-            if (text := reasons.get(str(step.data.get("constraint"))))
-            else step
-            for step in candidate.steps
-        )
-        candidates.append(replace(candidate, steps=steps))
-    return replace(account, candidates=tuple(candidates))
 
 
 def _select_findings(status: StatusDoc, found: Sequence[Account], waits: Sequence[Wait]) -> list[Finding]:

@@ -124,7 +124,7 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
         if len(usable) <= (number_of(primitive.id) is None):
             others = some_of([f"{node}: {why}" for node, why in judged.items() if why]) or "there is no other node"
             where = f"only on {usable[0]}" if usable else "on no node"
-            text = f"{primitive.id} can run {where} ({others}). Add a matching node in the zone of its disk"
+            text = f"{primitive.id} can run {where} ({others}). Add a matching node with room in the zone of its disk"
             yield Finding("no-second-node", text, CRITICAL, primitive.id)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from typing import Any
 
@@ -13,6 +13,7 @@ from hamgr.cib.instances import base_of, number_of
 from hamgr.cib.model import Cib, Primitive
 from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.node_rules import NodeRule
 from hamgr.cluster.overrides import Override, Overrides
 from hamgr.cluster.tree import Configured, tree, whole_of
 from hamgr.clusterfile.agents import Agents
@@ -103,7 +104,9 @@ def obstacle(snapshot: Snapshot, resource: str, node: str, role: str) -> str:
         return ""
     if waits := [wait for wait in planned.postponed if base_of(wait.resource) in parts(cib, resource)]:
         return waits[0].reason
-    found = accounts(run(cib, now, explain=True), resource)
+    found = [
+        explain_node_rules(each, planned.records.rules) for each in accounts(run(cib, now, explain=True), resource)
+    ]
     here = [account for account in found if role and node in account.nodes]  # a role goes to the instance that is there
     for account in here:
         if reasons := (*account.circumstances, *account.unpromotable):
@@ -115,6 +118,21 @@ def obstacle(snapshot: Snapshot, resource: str, node: str, role: str) -> str:
             if candidate.node == node and (why := _against(candidate)):
                 return why
     return "the scheduler puts it elsewhere"
+
+
+def explain_node_rules(account: Account, rules: Sequence[NodeRule]) -> Account:
+    """Add each rule's reason to its step. The scheduler knows a rule only as a location that is in no cluster file."""
+    candidates = []
+    for candidate in account.candidates:
+        reasons = {replace(rule, node=rule.node or candidate.node).id: rule.why for rule in rules}
+        steps = tuple(
+            replace(step, data={**step.data, "why": text})
+            if (text := reasons.get(str(step.data.get("constraint"))))
+            else step
+            for step in candidate.steps
+        )
+        candidates.append(replace(candidate, steps=steps))
+    return replace(account, candidates=tuple(candidates))
 
 
 def explain_resources(cib: Cib, names: Collection[str], now: int) -> dict[str, Account]:

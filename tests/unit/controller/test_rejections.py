@@ -9,6 +9,7 @@ from hamgr.cib import history
 from hamgr.cluster.node_rules import CROWDED
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
+from hamgr.planner.preview import obstacle
 
 FILE = """\
 cluster: test
@@ -66,6 +67,10 @@ def test_the_forecast_chooses_the_node(obstacles):
     world = World(FILE)
     assert run(world, (), 5) == ["n3"]
     assert [(rule.code, rule.node) for rule in world.cluster_state.rules] == [(CROWDED, "n1"), (CROWDED, "n2")]
+    snapshot = world.leader.observe()
+    assert (
+        obstacle(snapshot.with_overrides(snapshot.records.overrides.prefer("db", "n2", "")), "db", "n2", "") == "full"
+    )
 
 
 def test_a_wrong_forecast_keeps_no_database_down(obstacles):
