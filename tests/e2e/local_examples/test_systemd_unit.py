@@ -117,7 +117,7 @@ def test_starting_the_resources_unit_undoes_its_stop(nodes):
     n1.check("systemctl", "stop", "hamgr-resources")
     n1.check("test", "-e", "/run/hamgr-execd/shutdown")
     n1.check("systemctl", "start", "hamgr-resources")
-    wait_until(lambda: "n1 is no longer shutting down" in n1.hamgr("events"), 60)
+    n1.check("test", "!", "-e", "/run/hamgr-execd/shutdown")
 
 
 def test_poweroff_moves_the_resources_first_and_needs_no_fence(nodes):
