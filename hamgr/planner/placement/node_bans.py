@@ -115,10 +115,10 @@ def _without_node(cib: Cib, now: datetime | int) -> set[str]:
     primitive without a node, unless it runs in a clone: a set's instances share a node if they must."""
     tops = assign_nodes(cib, now).resources
     leaves = (leaf for top in tops for leaf in top.leaves() if not (top.is_clone() and leaf.running_on))
-    return {leaf.id for leaf in leaves if leaf.assigned_to is None} | {top.id for top in tops if _is_left_out(top)}
+    return {leaf.id for leaf in leaves if leaf.assigned_to is None} | {top.id for top in tops if is_left_out(top)}
 
 
-def _is_left_out(rsc: entities.Resource) -> bool:
+def is_left_out(rsc: entities.Resource) -> bool:
     wholes = rsc.children if rsc.is_clone() else [rsc]
     return all(any(leaf.assigned_to is None for leaf in whole.leaves()) for whole in wholes)
 

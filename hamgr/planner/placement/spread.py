@@ -23,9 +23,12 @@ from hamgr.cib.scores import INFINITY
 from hamgr.cluster.node_rules import CLOSED, NodeRule
 from hamgr.cluster.ties import closing_circles
 from hamgr.cluster.tree import attributes_of, is_unique, numbers, tree
-from hamgr.planner.placement.node_bans import apply_node_rules
+from hamgr.planner.placement.node_bans import apply_node_rules, is_left_out
 from hamgr.scheduler.engine import assign_nodes
+from hamgr.scheduler.state import entities
 from hamgr.scheduler.unpack.status import read_options
+
+_EVERY_NODE = ""
 
 
 def spread_replicas(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
@@ -63,7 +66,7 @@ def _spread(
     for resource, nodes in barred.items():
         if base_of(resource) in names and not set(usable) <= set(nodes):  # what can be nowhere says nothing of nodes
             closed |= set(nodes)
-    places = len(set(usable) - closed - found) or 1
+    places = (len(numbers(clone, cib)) if _EVERY_NODE in found else len(set(usable) - closed - found)) or 1
     told = next((dict(one.pairs)["clone-node-max"] for one in meta if "clone-node-max" in dict(one.pairs)), "")
     most = max(-(-len(numbers(clone, cib)) // places), int(told) if told.isdigit() else 1)
     return SpreadReplicas(clone.id, most, tuple(sorted(found)), "own-disks")
@@ -86,7 +89,7 @@ def close_unusable_nodes(
         return others
     failed = {(clone.id, node) for clone in sets if _is_crowded(clone, cib) for node in _failed_on(clone, cib)}
     still = {rule.resource for rule in before if rule.code == CLOSED and (rule.resource, rule.node) in failed}
-    kept = [rule for rule in before if rule.code == CLOSED and rule.resource in still]
+    kept = [rule for rule in before if rule.code == CLOSED and rule.node and rule.resource in still]
     ruled = apply_node_rules(cib, others)
     if (by_failures := [rule for rule in kept if (rule.resource, rule.node) in failed]) != kept:
         tried = _assigned(spread_replicas(ruled, by_failures), now)  # what has closed the others may be over
@@ -101,6 +104,33 @@ def close_unusable_nodes(
     then = _assigned(spread_replicas(ruled, [*kept, *closed]), now) if closed else {}
     helpful = (rule for rule in closed if len(then[rule.resource]) > len(so_far[rule.resource]))
     return (*others, *dict.fromkeys([*kept, *helpful]))
+
+
+def limit_sharing(cib: Cib, now: int) -> tuple[NodeRule, ...]:
+    """Return rules that keep sets from doubling up on a node whose capacity another resource needs to run at all.
+
+    A set without a primary may need a second disk there, so it gives way only to a resource that already runs.
+    """
+    sharing = [one.resource for one in cib.directives if isinstance(one, SpreadReplicas) and one.per_node > 1]
+    if not sharing or read_options(cib, now).placement == "default":
+        return ()
+    tops = assign_nodes(cib, now).resources
+    unplaced = _list_unplaced(tops)
+    running = {top.id for top in tops if any(leaf.running_on for leaf in top.leaves())}
+    promoted = {top.id for top in tops if any(leaf.role == PROMOTED for leaf in top.leaves())}
+    for names, needy in ((sorted(promoted.intersection(sharing)), unplaced), (sharing, unplaced & running)):
+        rules = tuple(NodeRule(CLOSED, name, _EVERY_NODE, "another resource needs the capacity") for name in names)
+        if rules and needy:
+            left = _list_unplaced(assign_nodes(spread_replicas(cib, rules), now).resources)
+            if left <= unplaced and needy - left:
+                return rules
+    return ()
+
+
+def _list_unplaced(tops: Sequence[entities.Resource]) -> set[str]:
+    """Return the top resources that would not run at all, and the primaries without a node."""
+    primaries = (leaf for top in tops for leaf in top.leaves() if leaf.role == PROMOTED)
+    return {top.id for top in tops if is_left_out(top)} | {leaf.id for leaf in primaries if leaf.assigned_to is None}
 
 
 def _failed_on(clone: Clone, cib: Cib) -> set[str]:

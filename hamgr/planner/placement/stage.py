@@ -18,7 +18,7 @@ from hamgr.planner.placement.containment import find_unfenceable_failures
 from hamgr.planner.placement.evacuation import find_evacuations, settle_bans
 from hamgr.planner.placement.parked_pods import ParkedPods
 from hamgr.planner.placement.partial_instances import find_partial_instance_bans
-from hamgr.planner.placement.spread import close_unusable_nodes
+from hamgr.planner.placement.spread import close_unusable_nodes, limit_sharing
 from hamgr.planner.snapshot import Snapshot
 from hamgr.scheduler.transition import GraphAction
 
@@ -47,9 +47,10 @@ def _schedule(draft: Draft, assembler: Assembler, rules: tuple[NodeRule, ...]) -
     bare = assemble([rule for rule in rules if rule.code == MISMATCH])
     rules = close_unusable_nodes(bare, settle_bans(bare, rules, now), plan.records.rules, now)
     cib = assemble(rules) if rules else bare
-    if further := tuple(find_partial_instance_bans(cib, now)):
-        rules += further
-        cib = assemble(rules)
+    for find_rules in (limit_sharing, find_partial_instance_bans):
+        if further := tuple(find_rules(cib, now)):
+            rules += further
+            cib = assemble(rules)
     plan.records = replace(plan.records, rules=rules)
     plan.cib = drop_repaired_failures(cib, draft.activity.running_actions)
     plan.cib, plan.transition = draft.try_directives(_forbid_promoting_busy_replicas(draft))
