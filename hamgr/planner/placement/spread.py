@@ -29,6 +29,7 @@ from hamgr.scheduler.state import entities
 from hamgr.scheduler.unpack.status import read_options
 
 _EVERY_NODE = ""
+_ABOVE_PREFERENCES = 100_000
 
 
 def spread_replicas(cib: Cib, rules: Sequence[NodeRule] = ()) -> Cib:
@@ -215,15 +216,16 @@ def _hosts(cib: Cib, names: Collection[str]) -> set[str]:
 
 
 def _first_places(clone: Clone, cib: Cib) -> Iterator[Location]:
-    """A new set begins with its instance 0 as the master: that is started where it may be promoted, if nothing else
-    speaks for a node."""
+    """A new set begins with its instance 0 as the master: that is started where it may be promoted. A mandatory ban of
+    the role outweighs other preferences, or the set would have no primary."""
     names = {part.id for part in tree(clone)}
     bans = (one for one in cib.constraints if isinstance(one, Location) and one.role == PROMOTED and one.score < 0)
-    closed = {one.node for one in bans if one.rsc in names}
+    closed = {one.node: one.score for one in bans if one.rsc in names}
     if closed and not _hosts(cib, names):
         first = next(f"{part.id}:0" for part in tree(clone) if isinstance(part, Primitive))
         others = (node.name for node in cib.nodes if node.name not in closed)
-        yield from (Location(f"{clone.id}-first-master-on-{node}", first, node=node, score=1) for node in others)
+        score = _ABOVE_PREFERENCES if min(closed.values()) <= -INFINITY else 1
+        yield from (Location(f"{clone.id}-first-master-on-{node}", first, node=node, score=score) for node in others)
 
 
 def _barred(cib: Cib) -> Mapping[str, Collection[str]]:

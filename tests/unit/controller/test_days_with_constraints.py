@@ -27,7 +27,7 @@ from hamgr.controller.requests.refusal import Refusal
 
 COUNT = int(os.environ.get("HAMGR_SIMULATIONS", "30"))
 FIRST = int(os.environ.get("HAMGR_SIMULATION_SEED", "1"))
-HAVE_FAILED = (2310, 600039, 610472, 610513, 610684, 610914, 610996, 620031, 620465, 7100099)
+HAVE_FAILED = (2310, 600039, 610472, 610513, 610684, 610914, 610996, 620031, 620465, 7100099, 7100685)
 STOPS = {"disable a", "disable db", "ticket", "locate a", *(f"standby {node}" for node in NODES)}
 DRAWS = ("location", "stickiness 0", "soft", "ticket", "room")  # features that may move a master for others' sake
 EXCUSES = ("`hamgr why a` says why", "the cause is still being computed", "no constraint excludes it")
