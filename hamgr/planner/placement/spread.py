@@ -25,7 +25,7 @@ from hamgr.cluster.ties import closing_circles
 from hamgr.cluster.tree import attributes_of, is_unique, numbers, tree
 from hamgr.planner.placement.node_bans import apply_node_rules, is_left_out
 from hamgr.scheduler.engine import assign_nodes
-from hamgr.scheduler.state import entities
+from hamgr.scheduler.state import constants, entities
 from hamgr.scheduler.unpack.status import read_options
 
 _EVERY_NODE = ""
@@ -118,7 +118,7 @@ def limit_sharing(cib: Cib, now: int) -> tuple[NodeRule, ...]:
     tops = assign_nodes(cib, now).resources
     unplaced = _list_unplaced(tops)
     running = {top.id for top in tops if any(leaf.running_on for leaf in top.leaves())}
-    promoted = {top.id for top in tops if any(leaf.role == PROMOTED for leaf in top.leaves())}
+    promoted = {top.id for top in tops if any(leaf.role == constants.PROMOTED for leaf in top.leaves())}
     for names, needy in ((sorted(promoted.intersection(sharing)), unplaced), (sharing, unplaced & running)):
         rules = tuple(NodeRule(CLOSED, name, _EVERY_NODE, "another resource needs the capacity") for name in names)
         if rules and needy:
@@ -130,7 +130,7 @@ def limit_sharing(cib: Cib, now: int) -> tuple[NodeRule, ...]:
 
 def _list_unplaced(tops: Sequence[entities.Resource]) -> set[str]:
     """Return the top resources that would not run at all, and the primaries without a node."""
-    primaries = (leaf for top in tops for leaf in top.leaves() if leaf.role == PROMOTED)
+    primaries = (leaf for top in tops for leaf in top.leaves() if leaf.role == constants.PROMOTED)
     return {top.id for top in tops if is_left_out(top)} | {leaf.id for leaf in primaries if leaf.assigned_to is None}
 
 
