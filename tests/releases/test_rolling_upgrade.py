@@ -12,6 +12,14 @@ from hamgr import __version__
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 
+# No failover of a resource needs these. They serve `protect`, the copy of the cluster file and the doctor.
+NEW_RIGHTS = {
+    ("list", "deployments"),
+    ("list", "statefulsets"),
+    ("list", "poddisruptionbudgets"),
+    ("get", "hamgr-cluster-files"),
+}
+
 
 @pytest.fixture(params=["06257755", "fc6a1ab8"])
 def old(request, tmp_path, monkeypatch):
@@ -41,4 +49,9 @@ def test_the_database_keeps_running_and_fails_over_afterwards(old):
         host = old.host()
         old.sandbox.crash(host)
         old.wait(lambda: old.moved_from(host))
-    assert [request for request in old.requests_of_hamgr() if not request["allowed"]] == []
+    denied = {
+        (request["verb"], request.get("name") or request["resource"])
+        for request in old.requests_of_hamgr()
+        if not request["allowed"]
+    }
+    assert sorted(denied - NEW_RIGHTS) == []
