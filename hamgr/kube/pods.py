@@ -325,11 +325,6 @@ def is_stopped(pod: Mapping[str, Any]) -> bool:
     return is_terminating(pod) and has_ended(pod)
 
 
-def is_over(pod: Mapping[str, Any]) -> bool:
-    """Whether its kubelet has ended a pod and let it go, so that somebody's finalizer alone keeps the object."""
-    return is_removed_by_force(pod) and has_ended(pod)
-
-
 def node_of(pod: Mapping[str, Any]) -> str:
     """spec.nodeName"""
     return str((pod.get("spec") or {}).get("nodeName") or "")
