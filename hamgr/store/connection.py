@@ -2,8 +2,8 @@
 
 The client library (cslab-etcd3) is used by rules that were each measured: no default client (it shuts a failed member
 out for 300 s), HTTP/2 pings so that a hung member is noticed in seconds, a new client when an access token is void.
-Its client object is not thread-safe when it changes members (it blames whichever member is current), so each call has
-one for itself, from a pool; the members' channels and what is known about their failures are shared.
+Its client object is not thread-safe, so each call has one for itself, from a member's pool. Calls go to the member that
+answered last: the library would pick one at random, and wait for a dead one again and again.
 
 Thread-safe. Do not fork a process that holds an open Connection; starting programs (exec) is fine.
 """
@@ -12,9 +12,11 @@ from __future__ import annotations
 
 import asyncio
 import os
+import random
 import threading
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
@@ -88,11 +90,20 @@ class Endpoint(etcd3.Endpoint):  # type: ignore[misc]
         )
         self.netloc = address.netloc  # the library's key for a member; a remembered address may be another's by now
         self.forgive()
+        self.idle: list[Any] = []  # clients that no call uses
+        self.rank = (0, random.random())
+        """The highest is asked first: the latest answer, then untried members, then the oldest failure."""
+
+    def note_answer(self, sent: float) -> None:
+        """Prefer this member: a quorum has answered a request that was sent to it at that time."""
+        self.rank = max(self.rank, (1, sent))
+        self.forgive()
 
     def fail(self) -> None:
         """Avoid this member for a while."""
         self.in_use = False
         self.last_failed = time.monotonic()
+        self.rank = (-1, -self.last_failed)
 
     def forgive(self) -> None:
         """Try this member again at once."""
@@ -126,7 +137,6 @@ class Connection:
         self._pem, self._pem_read_at = _pem(config), clock()
         self._credentials = _credentials(self._pem)
         self._endpoints = _endpoints(config, self._credentials)
-        self._idle: list[Any] = []
         self._streams: set[Callable[[], None]] = set()  # what ends each
         self._token: str | None = None
         self._last_contact: float | None = None
@@ -152,9 +162,9 @@ class Connection:
         renewed_token = False
         while True:
             self._take_new_addresses()
-            sent = self._clock()
+            sent, endpoint = self._clock(), self._endpoints[self.choose_member()]
             try:
-                result = self._attempt(operation, min(self.config.attempt_timeout_s, deadline - sent))
+                result = self._attempt(endpoint, operation, min(self.config.attempt_timeout_s, deadline - sent))
             except _TokenVoid as error:
                 if renewed_token:
                     raise StoreAuthError(f"etcd does not accept our access token: {error}") from None
@@ -170,8 +180,30 @@ class Connection:
                 continue
             self._on_answer(self._clock() - sent)
             if linearizable:
+                endpoint.note_answer(sent)
                 self._note_contact(sent)
             return result, sent
+
+    def choose_member(self) -> int:
+        """Return the index of the member that is most likely to answer."""
+        ranks = [endpoint.rank for endpoint in self._endpoints]
+        return ranks.index(max(ranks))
+
+    def probe_members(self) -> None:
+        """Send a read to every member, so that later calls avoid a dead one without a timeout. Does not wait."""
+        if len(self._endpoints) == 1:
+            return
+        request = etcdrpc.RangeRequest(key=self.config.prefix.encode(), count_only=True)
+        sent, metadata = self._clock(), (("token", self._token),) if self._token else None
+
+        def note(endpoint: Endpoint, call: Any) -> None:
+            if call.code() is grpc.StatusCode.OK:
+                endpoint.note_answer(sent)
+
+        for endpoint in self._endpoints:
+            with suppress(ValueError):  # its channel was closed
+                read = etcdrpc.KVStub(endpoint.channel).Range
+                read.future(request, self.config.attempt_timeout_s, metadata).add_done_callback(partial(note, endpoint))
 
     def watch(self, index: int, prefix: str, revision: int, tell: Callable[[Any], None]) -> Callable[[], None]:
         """Follow the keys that start with `prefix` from `revision` on, at member `index`, on a channel of its own.
@@ -215,53 +247,42 @@ class Connection:
         """Close every channel; calls that run, and watches, end with StoreClosed."""
         with self._lock:
             self._closed = True
-            self._idle.clear()
             streams = list(self._streams)
         for end in streams:
             end()
         for endpoint in self._endpoints:
             endpoint.close()
 
-    def _attempt(self, operation: Callable[[Any], T], timeout_s: float) -> T:
-        client = self._take()
+    def _attempt(self, endpoint: Endpoint, operation: Callable[[Any], T], timeout_s: float) -> T:
+        client = self._take(endpoint)
         client.timeout = max(0.01, timeout_s)
         try:
             self._authorize(client)
             result = operation(client)
         except (grpc.RpcError, etcd3.exceptions.Etcd3Exception) as error:
             if isinstance(error, grpc.RpcError) and error.code() in _MEMBER_FAILED:
-                client.endpoint_in_use.fail()  # the library does so itself, except while we authenticate
+                endpoint.fail()  # the library does so itself, except while we authenticate
             raise _translated(error, self.config) from error
         except ValueError as error:
             if self._closed:
                 raise StoreClosed() from None
-            if not self._is_present(client):
+            if endpoint not in self._endpoints:
                 raise _Transient("its channel was closed for new certificates or a new address") from error
             raise StoreError(f"etcd client: {error}") from error
-        self._give_back(client)
+        endpoint.idle.append(client)
         return result
 
-    def _take(self) -> Any:
+    def _take(self, endpoint: Endpoint) -> Any:
         with self._lock:
             if self._closed:
                 raise StoreClosed()
-            while self._idle:
-                client = self._idle.pop()
-                if not client.endpoint_in_use.is_failed():  # it would stick to a member that failed others
-                    return client
-        return etcd3.MultiEndpointEtcd3Client(self._endpoints, failover=True)
-
-    def _give_back(self, client: Any) -> None:
-        with self._lock:
-            if not self._closed and self._is_present(client):
-                self._idle.append(client)
+            if endpoint.idle:
+                return endpoint.idle.pop()
+        return etcd3.MultiEndpointEtcd3Client([endpoint], failover=True)
 
     @property
     def is_closed(self) -> bool:
         return self._closed
-
-    def _is_present(self, client: Any) -> bool:
-        return all(endpoint in self._endpoints for endpoint in client.endpoints.values())
 
     def _take_new_addresses(self) -> None:
         for old in self._endpoints:
@@ -272,7 +293,6 @@ class Connection:
                     continue
                 new = Endpoint(old.address, self._credentials, old.time_retry)
                 self._endpoints = [new if each is old else each for each in self._endpoints]
-                self._idle.clear()
             old.close()
 
     def _take_renewed_certificates(self) -> None:
@@ -288,7 +308,6 @@ class Connection:
             except (OSError, StoreConfigError):  # they are being replaced
                 return
             former, self._endpoints = self._endpoints, _endpoints(self.config, self._credentials)
-            self._idle.clear()
         for endpoint in former:
             endpoint.close()
 
@@ -316,7 +335,6 @@ class Connection:
     def _forget_token(self) -> None:
         with self._lock:
             self._token = None
-            self._idle.clear()
 
     def _give_members_another_chance(self) -> None:
         if all(endpoint.is_failed() for endpoint in self._endpoints):

@@ -45,7 +45,7 @@ class Watch:
         self._on_change = on_change
         self._stopped = threading.Event()
         self._inbox: queue.Queue[Any] | None = None  # while a stream stands
-        self._member = 0
+        self._member = connection.choose_member()
         self._verified = time.monotonic()
         self._thread = threading.Thread(target=self._run, name=f"watch {self.prefix or '/'}", daemon=True)
         self._thread.start()

@@ -10,6 +10,7 @@ import threading
 import time
 import urllib.request
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from fixtures.etcd import EtcdServer
@@ -111,15 +112,16 @@ def test_watch_reads_again_after_compaction(etcd_server: EtcdServer, store: Stor
 
 def test_watch_on_a_hung_member_hears_of_changes_from_the_others(etcd_cluster: list[EtcdServer], open_store) -> None:  # type: ignore[no-untyped-def]
     watcher = open_store(*etcd_cluster)
-    writer = open_store(*etcd_cluster[1:])
-    seen = Seen()
-    watch = watcher.watch(watcher.read("state/"), seen)
+    seen, snapshot = Seen(), watcher.read("state/")
+    hung = etcd_cluster[watcher.connection.choose_member()]
+    writer = open_store(*(each for each in etcd_cluster if each is not hung), request_timeout_s=15.0)
+    watch = watcher.watch(snapshot, seen)
     writer.transact(puts={"state/before": 1})
     wait_until(lambda: "state/before" in seen.last())
-    etcd_cluster[0].freeze()
+    hung.freeze()
     writer.transact(puts={"state/during": 1})
     wait_until(lambda: "state/during" in seen.last())
-    etcd_cluster[0].thaw()
+    hung.thaw()
     watch.stop()
 
 
@@ -135,6 +137,16 @@ def test_a_call_goes_to_another_member_when_one_hangs_or_dies(etcd_cluster: list
         store.compare_and_put(f"killed/{victim.name}", 1, 0)
         victim.start()
     assert len(store.read("killed/").values) == 3
+
+
+def test_a_probe_moves_calls_off_a_hung_member_before_one_waits_for_it(etcd_cluster, open_store):
+    store = open_store(*etcd_cluster, attempt_timeout_s=10.0, request_timeout_s=10.0)
+    store.check()
+    hung = store.connection.choose_member()
+    etcd_cluster[hung].freeze()
+    wait_until(lambda: store.connection.probe_members() or store.connection.choose_member() != hung)
+    with ThreadPoolExecutor(8) as pool:
+        assert not any(pool.map(lambda n: store.transact(puts={f"state/{n}": n}).repeated, range(32)))
 
 
 def test_a_failing_callback_does_not_end_the_watch(store: Store) -> None:
