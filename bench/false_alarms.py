@@ -20,7 +20,8 @@ def main() -> None:
     for trouble in TROUBLES:
         members = Members(3, trouble)
         members.run(hours * 3600)
-        print(f"{trouble.name}: {len(members.alarms)} false alarms in {hours:g} hours", flush=True)
+        counts = f"{len(members.alarms)} false alarms in {hours:g} hours, and {len(members.leader_alarms)}"
+        print(f"{trouble.name}: {counts} about the leader", flush=True)
 
 
 if __name__ == "__main__":

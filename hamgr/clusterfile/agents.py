@@ -47,6 +47,8 @@ class Capabilities:
     watches: kinds of Kubernetes objects, such as EndpointSlice. When one changes, the agent's monitors look at once.
     replaces: types of other cluster managers' agents that it takes the place of: `hamgr import` names it for them.
     replicates_data: its instances are a primary and replicas, and report a `ReplicaStatus`.
+    confirms_leadership: it calls `ctx.kube.admit` before each effect outside Kubernetes, as hamgr's own agents do.
+        A crashed leader is replaced before its lease expires only if all third-party agents declare this.
     """
 
     holds_disk: bool = False
@@ -56,6 +58,7 @@ class Capabilities:
     watches: tuple[str, ...] = ()
     replaces: tuple[str, ...] = ()
     replicates_data: bool = False
+    confirms_leadership: bool = False
 
     @property
     def purpose(self) -> str:

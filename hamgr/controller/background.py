@@ -47,7 +47,7 @@ class Background:
         bare, cluster = deps.executor_deps.kube, deps.executor_deps.cluster
         leads = LeadersGate(leadership.left_s, leadership.confirmed, on_refused=lambda: deps.on_refused("kubernetes"))
         stamps = None if bare is None else bare.behind(leads)
-        self.stamping = Stamping(stamps, deps.cache, cluster, on_stamped, deps.clock)
+        self.stamping = Stamping(stamps, deps.cache, cluster, on_stamped, deps.clock, leadership.overlaps_predecessor)
         self.gate = replace(leads, closed=self.stamping.why_closed)
         self.kube = None if bare is None else bare.behind(self.gate)
         self.closing = ExitStack()  # for threads of parts that are made later

@@ -10,6 +10,7 @@ from typing import Protocol
 from hamgr.alerts.sender import AlertSender
 from hamgr.clock import boottime
 from hamgr.controller.fencing.fences import FencerPort
+from hamgr.controller.nodes.lookout import Lookout
 from hamgr.controller.state.announcements import Listener
 from hamgr.executor.executor import ExecutorDeps
 from hamgr.executor.registry import Registry
@@ -66,3 +67,4 @@ class ControllerDeps:
     clock: Callable[[], float] = boottime
     now: Callable[[], float] = time.time
     catalog: Catalog | None = None
+    lookout: Lookout | None = None

@@ -9,6 +9,7 @@ from __future__ import annotations
 import queue
 import threading
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import partial
 
 import structlog
@@ -20,6 +21,7 @@ from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.nodes.leader_choice import has_freer, has_idle_executor
 from hamgr.controller.session import LeaderSession, Loop
 from hamgr.controller.settings import ControllerSettings
+from hamgr.controller.takeover import Takeover
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.machine import switches_off
 from hamgr.fencer.records import FenceRecord
@@ -59,6 +61,7 @@ class Controller:
         self._leadership = Leadership(
             deps.store, settings.node, clock=deps.clock, on_refused=lambda: deps.on_refused("etcd")
         )
+        self._takeover = None if deps.lookout is None else Takeover(deps.store, self._leadership, deps.lookout)
         self._busy = BusyLoop(self._leadership, deps.clock)
         self._events: queue.SimpleQueue[tuple[int, Event | None]] = queue.SimpleQueue()
         self._epoch = 0  # events of an earlier session are dropped
@@ -171,6 +174,9 @@ class Controller:
             self._step_down(hand_over=True)
             return
         session.do_courtesies(news=bool(events))
+        if session.idle:
+            with suppress(StoreUnavailable):  # a full etcd, say; the next round tries again
+                self._leadership.forget_predecessor()
         if not session.idle:
             self._busy_at = self._deps.clock()
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
@@ -287,9 +293,13 @@ class Controller:
         )
 
     def _misses_one_of(self, others: set[str]) -> bool:
-        """Whether somebody's heartbeats have stopped: a change of leader would put off its fence by seconds."""
+        """Whether somebody's heartbeats have stopped: a change of leader would delay its fence."""
         notice = self._deps.notice
         return notice is not None and any(map(notice.suspects, others))
+
+    def _hears_another(self) -> bool:
+        """Whether another daemon can take the place that we offer. A crashed one stays a member for seconds."""
+        return any(not self._misses_one_of({node}) for node in self._others())
 
     def _alone(self) -> bool:
         """Whether no other daemon could lead instead: then a blind leader is better than none."""
@@ -305,6 +315,8 @@ class Controller:
     def _campaign(self, vacant: bool) -> None:
         if self._vacancy is None:
             self._vacancy = self._leadership.watch_vacancy(lambda: self._post(0, Vacancy()))
+        if self._takeover is not None and self._takeover.vacate_leadership():
+            vacant = True
         now = self._deps.clock()
         if vacant:
             self._vacant_at = now
@@ -312,10 +324,10 @@ class Controller:
         if not (vacant or now - self._campaigned_at >= (_CAMPAIGN_S if often else _GLANCE_S)):
             return
         giving_way = self._deps.clock() < self._gives_way_until
-        if (giving_way and not self._alone()) or self._stands_back(vacant):
+        if (giving_way and self._hears_another()) or self._stands_back(vacant):
             return
         self._campaigned_at = self._deps.clock()
-        if vacant and self._are_freer(self._others()):
+        if vacant and self._are_freer(others := self._others()) and not self._misses_one_of(others):
             return  # until it is due again: they are faster then
         token = self._leadership.campaign()
         if token is None:

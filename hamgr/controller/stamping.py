@@ -62,8 +62,11 @@ class Stamping:
         cluster: str,
         on_done: Callable[[Stamped], None],
         clock: Callable[[], float] = time.monotonic,
+        overlaps_predecessor: Callable[[], bool] = lambda: False,
     ) -> None:
-        """kube: passes the leadership's gate alone. on_done: called once, from a thread of this."""
+        """kube: passes the leadership's gate alone. on_done: called once, from a thread of this.
+        overlaps_predecessor: as in `Leadership`."""
+        self._overlaps_predecessor = overlaps_predecessor
         self._kube = kube
         self._cache = cache
         self._cluster = cluster
@@ -115,6 +118,8 @@ class Stamping:
             except Exception:
                 log.exception("stamping_not_done_yet")
             else:
+                while refused and self._overlaps_predecessor() and not self._stopping.wait(_RETRY_S):
+                    pass  # only its deadline ends a deposed leader's requests for an object without a stamp
                 if not self._stopping.is_set():
                     self._finish(Stamped(objects, self._clock() - began, refused))
                 return

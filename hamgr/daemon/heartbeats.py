@@ -14,7 +14,7 @@ import structlog
 
 from hamgr.daemon.settings import Settings
 from hamgr.heartbeat.exchange import Exchange, Sockets, ask, endpoint
-from hamgr.heartbeat.hearing import Hearing
+from hamgr.heartbeat.hearing import SUSPECT_S, Hearing
 from hamgr.heartbeat.notice import ASK_FOR_S, Notice
 from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import internal_address
@@ -28,6 +28,7 @@ from hamgr.store.store import Store
 PORT = 9434
 KEY = "heartbeat-key"
 _LEAST_KEY_BYTES = 16  # a shorter one can be guessed
+_PROBE_ETCD_UNTIL_S = 4.0  # of a peer's silence; this covers an election in etcd
 _LOOK_AGAIN_S = 60.0
 _LOOK_AT_KEY_S = 5.0
 _LOOK_AT_LEADER_S = 0.5
@@ -86,9 +87,15 @@ class Heartbeats:
     """Runs the exchange, and keeps it in the know."""
 
     def __init__(
-        self, store: Store, info: MemberInfo, sockets: Sockets, silence_s: float, on_suspect: Callable[[str], None]
+        self,
+        store: Store,
+        info: MemberInfo,
+        sockets: Sockets,
+        silence_s: float,
+        on_suspect: Callable[[str], None],
+        on_evidence: Callable[[], None] = lambda: None,
     ) -> None:
-        """To be made when the node has joined. on_suspect: as in `Notice`. Raises StoreError."""
+        """To be made when the node has joined. on_suspect, on_evidence: as in `Notice`. Raises StoreError."""
         self._store = store
         self._key = _shared_key(store)
         members = store.read(MEMBERS)
@@ -100,12 +107,11 @@ class Heartbeats:
             lambda address: ask(address, self._key, self.hearing, ASK_FOR_S),
             lambda node: renews(store, node),
             on_suspect=on_suspect,
+            on_evidence=on_evidence,
             silence_s=silence_s,
         )
         self._leader = ""
-        self._exchange = Exchange(
-            sockets, self.hearing, lambda: self._key, self.notice.look, leader=lambda: self._leader
-        )
+        self._exchange = Exchange(sockets, self.hearing, lambda: self._key, self._look, leader=lambda: self._leader)
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._keep_up, name="heartbeat peers", daemon=True)
 
@@ -123,6 +129,11 @@ class Heartbeats:
     def refused(self) -> int:
         """How many packets came that nobody with the cluster's key has sent."""
         return self._exchange.refused
+
+    def _look(self) -> None:
+        if any(SUSPECT_S <= silent_s < _PROBE_ETCD_UNTIL_S for silent_s in self.hearing.silences().values()):
+            self._store.connection.probe_members()  # one of them may have run on the silent node
+        self.notice.look()
 
     def _keep_up(self) -> None:
         """Members tell each other their addresses. This is for those whose words were lost, and for a changed key.

@@ -17,6 +17,7 @@ from hamgr import __version__
 from hamgr.alerts.sender import AlertSender
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.loop import Controller
+from hamgr.controller.nodes.lookout import Lookout
 from hamgr.controller.settings import ControllerSettings
 from hamgr.daemon.declaration import declare_executor
 from hamgr.daemon.drill import Crash
@@ -52,7 +53,6 @@ from hamgr.fencer.fencer import Fencer
 from hamgr.fencer.history import FENCES, EtcdRecords, records_of
 from hamgr.fencer.records import FenceRecord, Target
 from hamgr.fencer.topology import FencingConfig
-from hamgr.heartbeat.notice import Notice
 from hamgr.kube.absent import no_kube
 from hamgr.kube.cache import Cache
 from hamgr.kube.gate import Gate
@@ -144,6 +144,7 @@ def _build(
         __version__,
         ttl_s=round(seconds(settings.times.member_ttl)),
         heartbeats="" if sockets is None else sockets.address,
+        early_takeover=not registry.list_unconfirming(),
     )
     member = Member(store, info)
     if bound is None:
@@ -174,14 +175,17 @@ def _build(
         host.start()
         undo.append(host.stop)
 
+    def wake() -> None:
+        controller.wake()
+
     def on_suspect(node: str) -> None:
         if sight is not None:
             sight.ask_kubelet(node)
-        controller.wake()
+        wake()
 
     heartbeats = None
     if sockets is not None:
-        heartbeats = Heartbeats(store, info, sockets, seconds(settings.heartbeats.silence), on_suspect)
+        heartbeats = Heartbeats(store, info, sockets, seconds(settings.heartbeats.silence), on_suspect, wake)
         undo.append(heartbeats.stop)
 
     rounds = _Rounds()
@@ -191,13 +195,13 @@ def _build(
         notifier.alive()
         each_round()
 
-    notice = None if heartbeats is None else heartbeats.notice
     alerts = AlertSender(settings.cluster, settings.node, alert_directories(settings))
     undo.append(lambda: alerts.close(ALERTS_PATIENCE_S))
-    controller = _controller(settings, store, registry, sight, notice, alerts, measures, notifier, alive)
+    controller = _controller(settings, store, registry, sight, heartbeats, alerts, measures, notifier, alive)
     if heartbeats is not None:
         heartbeats.start()
     if sight is not None:
+        sight.kubelets.on_silence = wake
         undo.append(sight.cache.subscribe(controller.kube_changed))
     signs = Signs(rounds.age_s, member.left_s, store.staleness_s)
     if measures is not None:
@@ -322,12 +326,15 @@ def _controller(
     store: Store,
     registry: Registry,
     sight: _Sight | None,
-    notice: Notice | None,
+    heartbeats: Heartbeats | None,
     alerts: AlertSender,
     measures: Measures | None,
     notifier: Notifier,
     alive: Callable[[], None],
 ) -> Controller:
+    notice = None if heartbeats is None else heartbeats.notice
+    cache, kubelets = (sight.cache, sight.kubelets) if sight else (None, None)
+
     def may_answer(node: str) -> bool:
         return notice is None or notice.answers(node)
 
@@ -345,7 +352,7 @@ def _controller(
         registry=registry,
         executor_deps=ExecutorDeps(
             kube=sight.kube if sight else None,
-            cache=sight.cache if sight else None,
+            cache=cache,
             cluster=settings.cluster,
             unmounted=questions.unmounted,
             departed=questions.departed,
@@ -353,11 +360,12 @@ def _controller(
             answers_locally=partial(ask_node, store, may_answer),
         ),
         fencer=_FencerFactory(settings, store, sight, questions),
-        cache=sight.cache if sight else None,
+        cache=cache,
         leases=sight.leases if sight else None,
-        kubelets=sight.kubelets if sight else None,
+        kubelets=kubelets,
         catalog=sight.catalog if sight else None,
         notice=notice,
+        lookout=None if heartbeats is None else Lookout(heartbeats.hearing, heartbeats.notice, cache, kubelets),
         alive=alive,
         on_leading=on_leading,
         alerts=alerts,

@@ -50,6 +50,11 @@ class Registry:
         """All agents in the words of the cluster file's reader. Raises UnknownAgent when one cannot be loaded."""
         return {name: self.get(name).metadata.spec(name) for name in self.names()}
 
+    def list_unconfirming(self) -> list[str]:
+        """Return the third-party agents that may act without asking whether this daemon still leads."""
+        foreign = [name for name in self.names() if not type(self.get(name)).__module__.startswith("hamgr_agents.")]
+        return [name for name in foreign if not self.get(name).metadata.capabilities.confirms_leadership]
+
     def force_restart(self, name: str) -> str | None:
         """`Metadata.force_restart` of that agent; None as well when there is no such agent."""
         try:

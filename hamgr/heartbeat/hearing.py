@@ -75,6 +75,11 @@ class Hearing:
     def is_full_mesh(self) -> bool:
         return self._ring.is_full_mesh
 
+    def list_members(self) -> set[str]:
+        """Return all known members, including this one."""
+        with self._lock:
+            return {self._me.node, *self._addresses}
+
     def is_distant(self, node: str) -> bool:
         """Whether a member sends its heartbeats to others only."""
         return node in self._addresses and node not in self._peers

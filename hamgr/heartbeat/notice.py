@@ -1,7 +1,7 @@
 """Who is lost by what the members hear of each other: evidence is gathered beside the control loop, judged from memory.
 
 Every member asks whom it does not hear any more, so that what it reports is no lost packet, and so that the next leader
-knows already. Only the leader asks etcd, and judges.
+knows already. The leader asks etcd and judges; a follower does so only for the leader's node.
 """
 
 from __future__ import annotations
@@ -57,6 +57,7 @@ class Notice:
         renews: Callable[[str], bool],
         *,
         on_suspect: Callable[[str], None] = lambda _node: None,
+        on_evidence: Callable[[], None] = lambda: None,
         silence_s: float = DEFAULT_SILENCE_S,
         clock: Callable[[], float] = boottime,
         pool: Executor | None = None,
@@ -64,12 +65,14 @@ class Notice:
         """ask(address): asks a hamgrd for a heartbeat. renews(node): whether etcd says that the node has renewed its
         member lease when it had to; raises StoreError when it cannot say. Both may take a while.
         on_suspect: called for each member that is not heard, several times a second, and must not take long.
+        on_evidence: called when an answer may have completed a verdict.
         pool: who does the asking.
         """
         self._hearing = hearing
         self._ask = ask
         self._renews = renews
         self._on_suspect = on_suspect
+        self._on_evidence = on_evidence
         self._silence_s = silence_s
         self._clock = clock
         self._lock = threading.Lock()
@@ -166,7 +169,11 @@ class Notice:
             log.info("member_lease_not_read", node=node, error=str(error))
             renews = True
         with self._lock:
+            if node in self._late and began < self._late[node].first:
+                return  # this question hung on a dead etcd member, and later ones were answered
             before = self._late.pop(node, None)
             if not renews:
                 in_a_row = before is not None and began - before.last < _ANSWERS_LAST_S
                 self._late[node] = _Late(before.first if before is not None and in_a_row else began, began)
+        if self._has_missed_renewals(node):
+            self._on_evidence()

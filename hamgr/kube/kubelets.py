@@ -74,6 +74,8 @@ class Kubelets:
         """dial: how to ask (for tests); takes address and port."""
         self._clock = clock
         self._dial = dial or dial_port
+        self.on_silence: Callable[[], None] = lambda: None
+        """Called from a dialing thread when a kubelet stops answering."""
         self._lock = threading.Lock()
         self._known: dict[str, _Known] = {}
         self._dialing: Counter[str] = Counter()
@@ -90,6 +92,11 @@ class Kubelets:
     def get_to_know(self, node: Mapping[str, Any]) -> None:
         """Have a kubelet asked that is well, once in a while, so that its silence means something later on."""
         self._asked(node, _ACQUAINT_S)
+
+    def has_reached(self, name: str) -> bool:
+        """Whether a dial has ever got through to this node."""
+        known = self._known.get(name)
+        return known is not None and known.reached
 
     def _asked(self, node: Mapping[str, Any], again_s: float) -> _Known:
         """What is known; a dial is begun unless the last one began less than `again_s` ago."""
@@ -123,6 +130,8 @@ class Kubelets:
                 since = began if known.silent_since is None else known.silent_since
             reached = known.reached or heard is not Heard.SILENCE
             self._known[name] = _Known(known.asked_at, heard, self._clock(), since, reached)
+        if reached and since is not None and known.silent_since is None:
+            self.on_silence()
 
 
 def port_of(node: Mapping[str, Any]) -> int:

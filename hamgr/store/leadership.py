@@ -31,6 +31,8 @@ from hamgr.store.watch import Watch
 
 LEADER = "leader"
 WRITES = "writes"
+DEPOSED = "deposed"
+"""Exists while a leader that was removed before its lease expired may still be within its deadline."""
 DEFAULT_TTL_S = 5
 RENEWALS_PER_TTL = 5
 LAST_LOOK_S = 1.0
@@ -84,6 +86,7 @@ class Leadership:
         self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
         self._claim: Json = None
+        self._overlap_until: float | None = None  # None: this term has no key DEPOSED
         self._odd: tuple[int, float] | None = (
             None  # a leader key that is no leader's: its mod revision, since when seen
         )
@@ -142,7 +145,7 @@ class Leadership:
             result = self._store.transact(
                 creates={LEADER: 0},
                 puts={LEADER: Leased(claim, lease), WRITES: {"by": self.id, "n": 0}},
-                reads=(LEADER, WRITES),
+                reads=(LEADER, WRITES, DEPOSED),
             )
         except StoreError:
             self._forget_lease(lease)
@@ -156,7 +159,37 @@ class Leadership:
             self._lease, self._sent, self._claim, self._unanswered = lease, sent, claim, False
             self._token = Token(entry.create_revision)
             self._last_write = result.entries[WRITES].mod_revision
+            self._overlap_until = self._clock() + self._ttl_s if DEPOSED in result.entries else None
             return self._token
+
+    def depose(self, leader: Entry, last_write: int) -> bool:
+        """End another daemon's term, unless it has written since `last_write`. Return whether nobody leads now.
+
+        The caller must know that nothing depends on the rest of that lease (docs/takeover.md). Raises StoreError.
+        """
+        result = self._store.transact(
+            compares={LEADER: leader.mod_revision, WRITES: last_write},
+            puts={DEPOSED: {"node": name_holder(leader), "by": self.node}},
+            deletes=(LEADER,),
+            reads=(LEADER,),
+        )
+        if result.succeeded:
+            log.warning("leader_deposed", leader=name_holder(leader), token=leader.create_revision)
+        present = result.entries.get(LEADER)
+        if present is None or present.create_revision != leader.create_revision:  # also if our first answer was lost
+            self._forget_lease(leader.lease)
+        return present is None
+
+    def overlaps_predecessor(self) -> bool:
+        """Whether a deposed leader may still be within its local deadline."""
+        until = self._overlap_until
+        return until is not None and self._clock() < until
+
+    def forget_predecessor(self) -> None:
+        """Delete the key DEPOSED once the overlap is over. Raises as `fenced_txn`."""
+        if self._overlap_until is not None and not self.overlaps_predecessor():
+            self.fenced_txn(deletes=(DEPOSED,))
+            self._overlap_until = None
 
     def _seat_is_free(self) -> bool:
         """Whether a campaign may succeed; a claim of our own that we have stepped down from is taken away first."""
@@ -354,6 +387,11 @@ class Leadership:
             self._store.revoke(lease)
         except StoreError:
             pass  # it runs out by itself
+
+
+def name_holder(leader: Entry) -> str:
+    """Return the node in a leader key, or an empty string if no leader wrote the key."""
+    return "" if _is_odd(leader) else str(leader.value.get("node", ""))
 
 
 def _is_odd(leader: Entry) -> bool:

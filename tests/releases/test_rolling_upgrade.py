@@ -33,16 +33,20 @@ def old(request, tmp_path, monkeypatch):
         cluster.down()
 
 
+def upgrade(cluster, node):
+    (cluster.sandbox.layout.node(node) / "upgraded").touch()
+    os.kill(cluster.sandbox.host(node).service("hamgrd"), signal.SIGTERM)
+    cluster.wait(lambda: cluster.node(node).version == __version__)
+    cluster.await_whole()
+
+
 def test_the_database_keeps_running_and_fails_over_afterwards(old):
     (version,) = {node.version for node in old.status().nodes}
     assert version != __version__
     pod, leader = old.identity(), old.leader()
     with old.writing("upgrade") as writer:
         for node in sorted(old.sandbox.node_names, key=leader.__eq__):
-            (old.sandbox.layout.node(node) / "upgraded").touch()
-            os.kill(old.sandbox.host(node).service("hamgrd"), signal.SIGTERM)
-            old.wait(lambda node=node: old.node(node).version == __version__)
-            old.await_whole()
+            upgrade(old, node)
             old.await_more(writer)
         assert old.hamgr("doctor").returncode == 0
         assert (old.identity(), old.fences(), old.status().failed) == (pod, [], ())
@@ -55,3 +59,19 @@ def test_the_database_keeps_running_and_fails_over_afterwards(old):
         if not request["allowed"]
     }
     assert sorted(denied - NEW_RIGHTS) == []
+
+
+@pytest.mark.parametrize("old", ["fc6a1ab8"], indirect=True)
+def test_new_followers_let_a_crashed_old_leaders_lease_expire(old):
+    old.wait(lambda: old.leader() not in ("", old.host()))
+    leader, pod = old.leader(), old.identity()
+    followers = set(old.sandbox.node_names) - {leader}
+    with old.writing("mixed"):
+        for node in followers:
+            upgrade(old, node)
+        old.sandbox.crash(leader)
+        old.wait(lambda: old.status().leader in followers)
+    logs = "".join(old.sandbox.log_file(f"hamgrd@{node}").read_text() for node in followers)
+    assert "takeover_awaits_expiry" in logs
+    assert "leader_deposed" not in logs
+    assert old.identity() == pod

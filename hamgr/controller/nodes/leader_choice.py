@@ -1,4 +1,4 @@
-"""Which node had better lead: a host that dies with the leader on it is noticed three seconds later. Pure."""
+"""Which node had better lead: a host that dies with the leader on it is fenced only after an election. Pure."""
 
 from __future__ import annotations
 

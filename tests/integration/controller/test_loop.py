@@ -554,3 +554,15 @@ def test_a_blind_daemon_that_stands_back_does_not_read_all_members_in_each_round
     monkeypatch.setattr(Controller, "_others_see", lambda _: asked.append(1) or True)  # type: ignore[func-returns-value]
     run(cache=BlindCache()).let_pass(8)
     assert 1 <= len(asked) <= 2  # at its start, and for the news that nobody leads
+
+
+def test_an_offered_place_is_taken_back_when_the_other_daemon_falls_silent(run, store, monkeypatch):
+    monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.1)
+    monkeypatch.setattr("hamgr.controller.loop._GIVES_WAY_S", 600)
+    monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
+    store.transact(puts={"members/n2": {"node": "n2"}})
+    missed = set()
+    running = run(cache=CacheWithInstance(), notice=SimpleNamespace(suspects=missed.__contains__))
+    wait_until(lambda: any(event["code"] == "handing_over" for _, event in read_events(store)) and not running.leads)
+    missed.add("n2")
+    wait_until(lambda: running.leads)

@@ -168,3 +168,17 @@ def test_nothing_is_decided_by_watches_that_have_not_shown_the_stamps(
     assert not stamping.done
     monkeypatch.setattr(cache, "get", get)
     wait_until(lambda: stamping.done)
+
+
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_only_a_refused_stamp_waits_for_a_deposed_leaders_deadline(world, cache, is_refused):
+    def gate(asked, wanted_s):
+        if is_refused and "volumeattachments" in asked:
+            raise KubeError(403, "Forbidden", "no right to patch volumeattachments")
+        return wanted_s
+
+    overlaps = [False, True, True]
+    stamping = Stamping(world.kube.behind(gate), cache, "t", lambda _: None, overlaps_predecessor=overlaps.pop)
+    stamping.begin(["default"], (), 7)
+    wait_until(lambda: stamping.done)
+    assert len(overlaps) == (0 if is_refused else 3)

@@ -6,7 +6,18 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
-WHOLE_KEYS = {"activity", "config", "drill", "format", "heartbeat-key", "kubernetes", "leader", "status", "writes"}
+WHOLE_KEYS = {
+    "activity",
+    "config",
+    "deposed",
+    "drill",
+    "format",
+    "heartbeat-key",
+    "kubernetes",
+    "leader",
+    "status",
+    "writes",
+}
 
 
 def documented() -> set[str]:

@@ -16,7 +16,7 @@ from hamgr.heartbeat.notice import DEFAULT_SILENCE_S
 def test_nobody_who_lives_is_lost(trouble: Trouble) -> None:
     members = Members(3, trouble)
     members.run(1200)
-    assert members.alarms == []
+    assert members.alarms == members.leader_alarms == []
 
 
 @pytest.mark.parametrize("count", [2, 3, 5])

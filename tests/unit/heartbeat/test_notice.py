@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
@@ -11,6 +12,7 @@ from hamgr.heartbeat.hearing import INTERVAL_S, Hearing
 from hamgr.heartbeat.message import Heartbeat
 from hamgr.heartbeat.notice import Notice
 from hamgr.kube.kubelets import Heard
+from hamgr.store.errors import StoreUnavailable
 
 
 @pytest.mark.parametrize(("reporter", "is_lost"), [("n3", True), ("outside", False)])
@@ -41,3 +43,26 @@ def test_many_that_have_left_a_while_ago_keep_nobody_from_reporting_a_crash() ->
         if beat == 40:  # the daemon reads the members again while a peer is silent
             hearing.introduce([("n2", "there:1"), ("n3", "there:1")])
     assert hearing.next_beat().silent == {"n2": 2.0}
+
+
+def test_a_question_that_hung_on_a_dead_etcd_member_does_not_void_later_answers():
+    def renews(_node):
+        if is_hung:
+            raise StoreUnavailable("no answer")
+        return False
+
+    now, hearing, questions, is_hung = 100.0, Hearing("n1", "id", "boot", 1, "n1:1"), [], False
+    pool = SimpleNamespace(submit=lambda *call: questions.append(partial(*call)))
+    notice = Notice(hearing, lambda _address: Heard.SILENCE, renews, clock=lambda: now, pool=pool)
+    hearing.note(Heartbeat("n2", "id", "boot", 1, 1, "n2:1"), now)
+    for _ in range(8):
+        now += INTERVAL_S
+        hearing.listened(now)
+        notice.look()
+        notice.lost("n2", {"n1"}, kubelet_silent=True)
+    hung = questions.pop(1)  # the first went to n2's hamgrd
+    for question in questions:
+        question()
+    is_hung = True
+    hung()
+    assert notice.lost("n2", {"n1"}, kubelet_silent=True)

@@ -1,0 +1,59 @@
+"""Deposes a leader whose node is lost, before its lease expires. docs/takeover.md has the safety argument."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+import structlog
+
+from hamgr.controller.nodes.lookout import Lookout
+from hamgr.fencer.history import FENCES, records_of
+from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.store.leadership import LEADER, WRITES, Leadership, name_holder
+from hamgr.store.membership import MEMBERS, MemberInfo, is_renewed, members_of
+from hamgr.store.store import Store
+
+log = structlog.get_logger(__name__)
+
+
+def explain_wait(leader: str, members: Mapping[str, MemberInfo], fences: Iterable[FenceRecord]) -> str:
+    """Return why the leader's lease has to expire, or an empty string if the leader may be deposed."""
+    if leader not in members:
+        return f"the version of hamgrd on {leader} is unknown"
+    if unfit := sorted(node for node, member in members.items() if not member.early_takeover):
+        return f"hamgrd on {', '.join(unfit)} is older, or has an agent without the capability confirms_leadership"
+    for fence in fences:
+        if fence.outcome is Outcome.PENDING and any(LEVELS[each.level].switches_off for each in fence.levels):
+            return f"a fence device may be switching node {fence.target.node}"
+    return ""
+
+
+class Takeover:
+    """Used by a follower's control thread."""
+
+    def __init__(self, store: Store, leadership: Leadership, lookout: Lookout) -> None:
+        self._store = store
+        self._leadership = leadership
+        self._lookout = lookout
+        self._logged = (0, "")  # the last leader that had to expire, by token, and why
+
+    def vacate_leadership(self) -> bool:
+        """Depose a lost leader. Return True if a node is silent and nobody leads now. Raises StoreError."""
+        self._lookout.dial_kubelets()
+        if not (silent := self._lookout.list_silent()):
+            return False
+        if (leader := self._store.get(LEADER)) is None:
+            return True  # the watch for vacancies may hang on an etcd member of the silent node
+        node = name_holder(leader)
+        if node not in silent or not self._lookout.is_lost(node) or is_renewed(*self._store.lease_left_s(leader.lease)):
+            return False
+        read = self._store.read_each((WRITES, MEMBERS, FENCES))
+        unreadable: dict[str, str] = {}
+        why = explain_wait(node, members_of(read[MEMBERS]), records_of(read[FENCES], unreadable))
+        if why := why or ", ".join(f"cannot read {key}" for key in unreadable):
+            if self._logged != (leader.create_revision, why):
+                self._logged = (leader.create_revision, why)
+                log.warning("takeover_awaits_expiry", leader=node, why=why)
+            return False
+        return self._leadership.depose(leader, read[WRITES].mod_revision(WRITES))
