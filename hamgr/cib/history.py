@@ -380,6 +380,20 @@ def was_promoted(entry: ResourceHistory) -> bool:
     return last is not None and (last.operation, last.rc) in _PROMOTES
 
 
+def may_be_promoted(entry: ResourceHistory) -> bool:
+    """Whether an instance was promoted, or may have been, and no result has shown the end of that role since."""
+    return may_run(entry) and (was_promoted(entry) or (entry.started is not None and entry.started.may_be_promoted))
+
+
+def note_role(state: NodeState, result: Result) -> NodeState:
+    """Return the node's state with `Started.may_be_promoted` as it is after this result."""
+    outcome, started = (result.operation, result.rc), last_start(state, result.resource)
+    has_ended = result.status == DONE and outcome in {*_DEMOTES, ("stop", 0), ("demote", 7), ("monitor", 7)}
+    if started is None or not (has_ended or outcome in _PROMOTES or result.operation in ("promote", "demote")):
+        return state
+    return note_started(state, result.resource, replace(started, may_be_promoted=not has_ended))
+
+
 def _has_failed(entry: ResourceHistory) -> bool:
     return entry.started is not None and entry.started.has_failed
 
@@ -636,6 +650,7 @@ def _started_to_json(started: Started) -> dict[str, Any]:
         "force_restart": started.force_restart,
         "place": started.place,
         **({"has_failed": True} if started.has_failed else {}),
+        **({"may_be_promoted": True} if started.may_be_promoted else {}),
     }
 
 
@@ -652,6 +667,7 @@ def _started_from_json(document: Any) -> Started | None:
             document.get("force_restart"),
             int(document.get("place", 0)),
             bool(document.get("has_failed")),
+            bool(document.get("may_be_promoted")),
         )
     except (TypeError, ValueError, KeyError, AttributeError):
         return None

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from hamgr.cib.instances import base_of
 from hamgr.planner.draft import Draft
-from hamgr.planner.replication import isolated, primary, role_partners, rolling
+from hamgr.planner.replication import isolated, primary, role_partners, rolling, stuck_primaries
 
 RULES: tuple[Callable[[Draft], None], ...] = (
     isolated.pass_fences_of_isolated_primaries,
@@ -16,6 +16,7 @@ RULES: tuple[Callable[[Draft], None], ...] = (
     primary.keep_primary_without_successor,
     primary.replace_failed_primary,
     primary.forbid_second_primary,
+    stuck_primaries.forbid_promotion_beside_stuck_primary,
 )
 
 

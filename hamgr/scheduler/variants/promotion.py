@@ -53,7 +53,7 @@ def promotion_score(work: WorkingSet, rsc: Resource, node: Node) -> int | None:
         return sum(found) if found else None
     if rsc.allowed.get(node, -1) < 0 or not _score_applies(rsc, node):
         return None
-    if (rsc.id, node.name) in work.directives.forbidden_promotions:
+    if not work.directives.forbidden_promotions.isdisjoint(((rsc.id, node.name), (rsc.history_id, node.name))):
         return -INFINITY
     attributes = parts.node_attributes(
         rsc, node, current=rsc.placing.provisional or not work.behavior.promotion_score_from_next_host
