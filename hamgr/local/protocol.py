@@ -20,7 +20,7 @@ MIGRATIONS = "executors/migrations/"  # INSTANCE, on no lease
 UPDATES = "executors/updates/"  # ID; the leader deletes it when it has recorded the update
 
 TRANSIENT, PERMANENT, PROPERTY, UTILIZATION, BAN = "transient", "permanent", "property", "utilization", "ban"
-NODE_UTILIZATION, REPROBE, PIN = "node-utilization", "reprobe", "pin"
+NODE_UTILIZATION, REPROBE, PIN, FAILURE = "node-utilization", "reprobe", "pin", "failure"
 PRIVATE_PREFIX = "#private-"
 """Marks a transient attribute that the scheduler is not asked about."""
 SHUTDOWN = "shutdown"
@@ -51,6 +51,7 @@ class Presence:
     shuts_down: bool = False
     refused_calls: Mapping[str, str] = field(default_factory=dict)  # instance: a helper call that got no answer
     drbd_hazards: Mapping[str, str] = field(default_factory=dict)  # instance: what is unsafe in drbd.conf
+    drbd_cut_off: Mapping[str, bool] = field(default_factory=dict)  # instance: a disconnected replica, not outdated
 
 
 @dataclass(frozen=True, slots=True)

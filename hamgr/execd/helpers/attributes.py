@@ -74,9 +74,13 @@ def attrd_updater(call: Invocation) -> str:
     values = _read_values(cib, TRANSIENT, node)
     is_private = name not in values and ("private" in options or PRIVATE_PREFIX + name in values)
     key = PRIVATE_PREFIX + name if is_private else name
+    old_delay_s = cluster.delays_s.get(name)
     if "delay" in options:
         cluster.delays_s[name] = _parse_delay_s(options["delay"] or "0")
     if "update-delay" in options:
+        if cluster.delays_s.get(name) != old_delay_s and (delayed := cluster.get_delayed(node, key)):
+            cluster.cancel_delayed(node, key)
+            cluster.write(delayed)
         return ""
     update, delay_s = Update(TRANSIENT, node, key, options.get("update")), cluster.delays_s.setdefault(name, 0)
     is_change = update.value != values.get(key)

@@ -25,6 +25,7 @@ _SECTIONS = "crm_config|cluster_property_set|nodes|node|node_state|transient_att
 _SUPPORTED_PATH = re.compile(
     rf"(//?(cib|configuration|status))*(//?({_SECTIONS}){_TESTS})+(//?(instance_attributes|nvpair){_TESTS})*"
 )
+_NAME_PREFIX = re.compile(r"(?<=/nvpair)\[starts-with\(@name, ?'([^']*)'\)\]$")  # ElementTree has no functions
 
 
 def cibadmin(call: Invocation) -> str:
@@ -41,13 +42,17 @@ def cibadmin(call: Invocation) -> str:
 
 def _query(call: Invocation, options: Mapping[str, str]) -> str:
     path = options.get("xpath") or (f"//{options['scope']}" if "scope" in options else "")
+    prefix = ""
+    if found := _NAME_PREFIX.search(path):
+        path, prefix = path[: found.start()], found[1]
     if path and not _SUPPORTED_PATH.fullmatch(path):
         raise CommandFailed("a path can only select properties, nodes and node attributes, by [@name='value']")
     cib = call.cluster.read_last_known_cib() if "local" in options else call.cluster.read_cib()
     pins: list[Pin] = []
     with suppress(StoreUnavailable):  # a handler that sees no pin creates it, or leaves it in place: both are safe
         pins = [] if path else call.cluster.read_pins()
-    matches = list(dict.fromkeys(_build_document(cib, pins).iterfind(f".{path or '/cib'}")))
+    selected = dict.fromkeys(_build_document(cib, pins).iterfind(f".{path or '/cib'}"))
+    matches = [each for each in selected if each.get("name", "").startswith(prefix)]
     if not matches:
         raise CommandFailed("Call cib_query failed (-6): No such device or address", NO_SUCH_OBJECT)
     answer = matches[0]

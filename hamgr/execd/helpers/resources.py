@@ -9,13 +9,13 @@ from hamgr.cib.model import Cib, Primitive, Resource
 from hamgr.cib.roles import PROMOTED, STOPPED, role_of
 from hamgr.cluster.tree import flatten, inherit_meta, tree
 from hamgr.execd.helpers.command import NO_SUCH_OBJECT, CommandFailed, Invocation
-from hamgr.local.protocol import BAN, UTILIZATION, Update
+from hamgr.local.protocol import BAN, FAILURE, UTILIZATION, Update
 
 
 def crm_resource(call: Invocation) -> str:
     options = call.parse(
         *("resource r=", "node N H=", "get-parameter g=", "set-parameter p=", "delete-parameter d="),
-        *("parameter-value v=", "meta m", "utilization z", "locate W", "ban B", "quiet Q"),
+        *("parameter-value v=", "meta m", "utilization z", "locate W", "ban B", "fail F", "quiet Q"),
     )
     if not (name := base_of(options.get("resource", ""))):
         raise CommandFailed("it needs --resource")
@@ -31,6 +31,9 @@ def crm_resource(call: Invocation) -> str:
     if "ban" in options and "node" in options:
         call.cluster.write(Update(BAN, name, call.choose_node(cib, options), ""))
         return ""
+    if "fail" in options and isinstance(resource, Primitive) and call.choose_node(cib, options) == call.cluster.node:
+        call.cluster.write(Update(FAILURE, options["resource"], "", None))
+        return ""
     if "meta" in options or not isinstance(resource, Primitive):
         values = inherit_meta(cib, name)
     else:
@@ -41,7 +44,7 @@ def crm_resource(call: Invocation) -> str:
         return values[wanted]
     changed = options.get("set-parameter") or options.get("delete-parameter")
     if not changed or "utilization" not in options or not isinstance(resource, Primitive):
-        raise CommandFailed("agents can locate or ban a resource, read its settings, and change its utilization")
+        raise CommandFailed("agents can locate, ban or fail a resource, read its settings, and change its utilization")
     if ("set-parameter" in options) != ("parameter-value" in options):
         raise CommandFailed("--set-parameter and --parameter-value need each other")
     if values.get(changed) != options.get("parameter-value"):

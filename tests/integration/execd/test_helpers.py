@@ -255,3 +255,14 @@ def test_an_unsupported_form_fails_loudly_and_changes_nothing(cluster, line):
         assert cluster.call(line) == 64
     assert [(entry["event"], entry["resource"]) for entry in logs] == [("helper_call_unsupported", "db")]
     assert not cluster.list_values()
+
+
+def test_drbd_attr_lists_its_attributes_and_ends_their_dampening(cluster, monkeypatch):
+    monkeypatch.setattr(threading, "Timer", Mock())
+    path = "/cib/status/node_state[@id='1']/transient_attributes/instance_attributes/nvpair[starts-with(@name,'drbd-')]"
+    for name in ("drbd", "drbd-r0"):
+        cluster.call(f"attrd_updater -n {name} --update-both 1 --delay 5")
+    cluster.call("attrd_updater -n drbd-r0 --delete")
+    assert cluster.call(f'cibadmin -Q --xpath "{path}"') == '<nvpair id="status-1-drbd-r0" name="drbd-r0" value="1"/>'
+    cluster.call("attrd_updater -n drbd-r0 --update-delay --delay 0")
+    assert cluster.call(f'cibadmin -Q --xpath "{path}"') == 105

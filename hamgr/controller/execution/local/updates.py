@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from hamgr.cib import history
+from hamgr.cib.local_agents import is_local
 from hamgr.cluster.membership import UP
 from hamgr.cluster.overrides import UTILIZATION_PREFIX, Overrides, Signature
 from hamgr.cluster.pins import PIN_PREFIX, list_pins
 from hamgr.controller.execution.local.lifecycle import reprobe
 from hamgr.controller.parts import Parts
+from hamgr.executor.ocf import Ocf
 from hamgr.local import protocol
 from hamgr.local.protocol import Update
 
@@ -21,6 +23,9 @@ def record_update(parts: Parts, update: Update) -> None:
         if parts.cluster.configuration is not None:
             reprobe(parts, update.sender, [update.owner])
         return
+    if update.kind == protocol.FAILURE:
+        _record_failure(parts, update.sender, update.owner)
+        return
     before = (state.overrides.entries(), state.state(update.owner).attributes)
     if update.kind != protocol.TRANSIENT:
         signature = Signature(f"an agent on {update.sender}", parts.now())
@@ -30,6 +35,31 @@ def record_update(parts: Parts, update: Update) -> None:
     has_changed = before != (state.overrides.entries(), state.state(update.owner).attributes)
     if has_changed and not update.name.startswith(protocol.PRIVATE_PREFIX):
         parts.transitions.reschedule(f"an agent on {update.sender} has set {update.name}")
+
+
+def _record_failure(parts: Parts, node: str, instance: str) -> None:
+    """Record `crm_resource --fail` as Pacemaker does. While an action runs, its result counts instead."""
+    state = parts.cluster_state.state(node)
+    entry = next((each for each in state.resources if each.id == instance and is_local(each.agent)), None)
+    if (
+        entry is None
+        or not history.is_active(entry)
+        or history.is_unsure(entry)
+        or history.awaits_stop(state, instance)
+    ):
+        return
+    failure = history.Result(
+        instance,
+        entry.agent,
+        "asyncmon",
+        node,
+        rc=int(Ocf.FAILED_PROMOTED if history.was_promoted(entry) else Ocf.ERR_GENERIC),
+        call_id=parts.cluster_state.next_call_id(),
+        last_rc_change=int(parts.now()),
+        exit_reason="reported by crm_resource --fail",
+    )
+    parts.cluster_state.set_state(history.note_outcome(history.record_result(state, failure), failure))
+    parts.transitions.reschedule(f"an agent on {node} has reported {instance} as failed")
 
 
 def _override(overrides: Overrides, update: Update) -> Overrides:
