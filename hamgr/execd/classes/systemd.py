@@ -20,9 +20,9 @@ class _SystemctlFailed(OSError):
 
 
 def is_unit(call: Call, launcher: Launcher) -> bool:
-    """`service:NAME` is a unit if systemd runs and knows it, and otherwise an init script. Raises OSError."""
+    """`service:NAME` is a unit if systemd runs and has one, and otherwise an init script. Raises OSError."""
     if call.agent.startswith("service:"):
-        return _RUNTIME_UNITS.is_dir() and _Unit(call.agent, launcher).exists()
+        return _RUNTIME_UNITS.is_dir() and _Unit(call.agent, launcher).is_native()
     return call.agent.startswith("systemd:")
 
 
@@ -42,7 +42,10 @@ class _Unit:
         self._drop_in = _RUNTIME_UNITS / f"{self._name}.d" / "50-hamgr.conf"
         self._order = self._drop_in.with_name("51-hamgr-order.conf")
 
-    def exists(self) -> bool:
+    def is_native(self) -> bool:
+        """A unit that systemd generates from an init script does not count: it stays active when its daemon dies."""
+        if Path(self._show("SourcePath")).parent.name == "init.d":
+            return False
         return self._show("LoadState") != "not-found" or self.monitor().rc == Ocf.OK
 
     def start(self) -> Reply:

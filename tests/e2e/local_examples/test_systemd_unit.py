@@ -41,6 +41,7 @@ class Node(Container):
         settings = {"cluster": "sandbox", "node": name, "etcd": {"endpoints": [endpoint]}}
         settings |= {"kubernetes": {"enabled": False}, "heartbeats": {"enabled": False}}
         settings["executor"] = {"agents": ["systemd:reports", "systemd:broken", "lsb:legacy", "service:found"]}
+        settings["executor"]["agents"].append("service:script")
         settings["boot-id-file"] = (
             "/run/boot-id"  # hamgrd's private /proc would show the machine's, not the container's
         )
@@ -100,6 +101,17 @@ def test_a_daemon_in_the_executors_control_group_survives_its_restart(nodes):
     assert "hamgr-execd.service" in n1.check("cat", f"/proc/{pid}/cgroup")
     n1.apply(EXAMPLE)
     wait_until(lambda: n1.run("test", "-d", f"/proc/{pid}").returncode, PATIENCE_S)
+
+
+def test_a_service_with_a_generated_unit_is_monitored_by_its_script(nodes):
+    n1, _ = nodes
+    n1.write("/etc/init.d/script", INIT_SCRIPT.replace("legacy", "script"))
+    n1.check("sh", "-c", "chmod +x /etc/init.d/script && systemctl daemon-reload")
+    assert n1.show("script", "LoadState") == "loaded"
+    n1.apply(f"{EXAMPLE}  - {{id: script, agent: 'service:script', operations: {{monitor: {{interval: 1s}}}}}}\n")
+    pid = wait_until(lambda: n1.run("cat", "/run/script.pid").stdout, 60)
+    n1.check("sh", "-c", f"kill {pid}")
+    wait_until(lambda: n1.run("cat", "/run/script.pid").stdout not in ("", pid), 60)
 
 
 def test_a_broken_unit_file_needs_no_fence(nodes):

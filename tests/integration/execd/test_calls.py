@@ -14,6 +14,7 @@ from hamgr.controller.execution.local.calls import Calls
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.actions import Actions
 from hamgr.execd.addresses import AddressLifetimes
+from hamgr.execd.classes import systemd
 from hamgr.execd.helpers.refusals import RefusedCalls
 from hamgr.execd.lanes import Lanes
 from hamgr.execd.ledger import Ledger
@@ -234,7 +235,13 @@ def test_a_helper_that_is_called_by_a_fixed_path_is_reported(node):
     assert "must be a link" in RefusedCalls(node.home / "refused").list_all()["r"]
 
 
-def test_a_service_without_a_unit_is_an_init_script(node):
+@pytest.mark.parametrize("has_systemd", [False, True])
+def test_a_service_without_a_unit_is_an_init_script(node, monkeypatch, has_systemd):
+    if has_systemd:  # it generates a unit for each script, which stays active when the daemon dies
+        unit = {"LoadState": "loaded", "ActiveState": "active", "SourcePath": "/etc/init.d/only-a-script"}
+        monkeypatch.setattr(systemd, "_RUNTIME_UNITS", node.home)
+        monkeypatch.setattr(systemd._Unit, "_systemctl", lambda *_: "")
+        monkeypatch.setattr(systemd._Unit, "_show", lambda _, name: unit[name])
     node.allowed.append(AllowedAgent(agent="service:only-a-script"))
     (node.home / "only-a-script").write_text("#!/bin/sh\necho $1; exit 3")
     (node.home / "only-a-script").chmod(0o755)
