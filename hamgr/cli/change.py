@@ -18,6 +18,7 @@ from hamgr.cli.exits import CommandError
 from hamgr.cli.live import read_live
 from hamgr.cli.local_agents import check_local_parameters
 from hamgr.cli.output import TEXT, as_document
+from hamgr.cli.pinned_clones import require_pinned_clones
 from hamgr.cli.render.foresight import plain, what_happens
 from hamgr.cli.revisions import require_ours, stale, write
 from hamgr.cli.waiting import until_rest
@@ -157,6 +158,8 @@ def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT,
                 f"{question} Pass --yes, as there is no terminal to ask on: nothing was applied", Exit.USAGE
             )
         click.confirm(question, abort=True, err=True)
+    if found.snapshot is not None:  # after the question, during which a copy may become stale
+        require_pinned_clones(store, found.snapshot.configured.cib, cluster_file.to_live_cib())
     new = write(store, before, change.text, change.name)
     if output == TEXT:
         _tell(store, cluster_file, before, new)

@@ -74,3 +74,15 @@ def test_the_handler_waits_for_etcd(pair, etcd_server):
         etcd_server.start()
     assert handler.result() in (PEER_OUTDATED, PEER_UNREACHABLE)
     assert list_pinned(pair) == ["n1"]
+
+
+def test_a_clone_with_a_stale_copy_cannot_be_renamed(pair, capsys):
+    assert run_handler(pair, "n1") == PEER_OUTDATED
+    text, renamed = (pair.home / "c.yaml").read_text(), pair.home / "renamed.yaml"
+    for name in ("id: r", "clone: set"):
+        renamed.write_text(text.replace(name, f"{name}2"))
+        assert pair.hamgr("apply", "-f", str(renamed)) == 69
+        assert "--remove resource/r/pin.drbd-fence-by-handler-r0-set" in capsys.readouterr().err
+    assert list_pinned(pair) == ["n1"]
+    assert run_handler(pair, "n1", "unfence", "UpToDate") == 0
+    assert pair.hamgr("apply", "-f", str(renamed)) == 0
