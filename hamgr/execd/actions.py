@@ -12,7 +12,7 @@ import structlog
 from hamgr.daemon.settings import AllowedAgent
 from hamgr.execd.addresses import AddressLifetimes, has_lifetime
 from hamgr.execd.classes import lsb, ocf, systemd
-from hamgr.execd.drbd import DRBD_AGENT, check_drbd_settings
+from hamgr.execd.drbd import DRBD_AGENT, check_drbd_settings, is_cut_off
 from hamgr.execd.helpers.refusals import RefusedCalls, find_bypass
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.policy import find_refusal
@@ -47,6 +47,7 @@ class Actions:
     environment: Mapping[str, str] = field(default_factory=dict)
     refused: RefusedCalls | None = None
     drbd_hazards: dict[str, str] = field(default_factory=dict)  # by instance, as of its last action
+    drbd_cut_off: dict[str, bool] = field(default_factory=dict)  # likewise
 
     def perform(self, call: Call, launcher: Launcher) -> Reply:
         """Raises Cancelled."""
@@ -148,6 +149,7 @@ class Actions:
         self.ledger.save(Instance(known.call if known else call, is_promoted or "clone_max" not in call.meta))
         if call.agent == DRBD_AGENT:
             self.drbd_hazards[call.instance] = check_drbd_settings(call, self.helpers)
+            self.drbd_cut_off[call.instance] = not is_promoted and is_cut_off(call)
         if has_lifetime(call):
             self.addresses.hold(call)
 

@@ -1,4 +1,4 @@
-"""Finds DRBD settings with which a failover could lose acknowledged writes."""
+"""Finds DRBD settings and states with which a failover could lose acknowledged writes."""
 
 from __future__ import annotations
 
@@ -14,30 +14,41 @@ from hamgr.local.protocol import Call
 
 DRBD_AGENT = "ocf:linbit:drbd"
 _KERNEL_PATH = "/sbin:/usr/sbin:/bin:/usr/bin"  # of the handlers
-_DUMP_TIMEOUT_S = 10
+_TIMEOUT_S = 10
 _ERROR_LENGTH = 200
 _LOSES = "so a failover can lose acknowledged writes"
 
 
 def check_drbd_settings(call: Call, helpers: Path) -> str:
     """Return what is unsafe about a DRBD instance, or ""."""
-    command = ["drbdadm", "-c", call.params.get("drbdconf") or "/etc/drbd.conf", "dump-xml", "all"]
     try:
-        done = subprocess.run(
-            command,
-            env={"PATH": SYSTEM_PATH},
-            input="",
-            errors="replace",
-            capture_output=True,
-            timeout=_DUMP_TIMEOUT_S,
-            check=False,
-        )
+        done = _run_drbdadm(call, "dump-xml", "all")
         if not done.stdout:
             return f"cannot check its fencing: {' '.join(done.stderr.split())[:_ERROR_LENGTH]}"
         options = read_options(ET.fromstring(done.stdout), call.params.get("drbd_resource", ""))
     except (OSError, subprocess.TimeoutExpired, ET.ParseError) as error:
-        return f"cannot check its fencing with `{' '.join(command)}`: {error}"
+        return f"cannot check its fencing with `drbdadm dump-xml all`: {error}"
     return find_hazard(options, helpers, call.meta.get("on_node", ""))
+
+
+def is_cut_off(call: Call) -> bool:
+    """Return whether the copy takes its data for current, and knows nothing of the other copy."""
+    try:
+        return "UpToDate/DUnknown" in _run_drbdadm(call, "dstate", call.params.get("drbd_resource", "")).stdout
+    except (OSError, subprocess.TimeoutExpired):
+        return False  # `check_drbd_settings` reports a drbdadm that does not run
+
+
+def _run_drbdadm(call: Call, *arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        ["drbdadm", "-c", call.params.get("drbdconf") or "/etc/drbd.conf", *arguments],
+        env={"PATH": SYSTEM_PATH},
+        input="",
+        errors="replace",
+        capture_output=True,
+        timeout=_TIMEOUT_S,
+        check=False,
+    )
 
 
 def read_options(config: ET.Element, resource: str) -> dict[str, str]:

@@ -45,7 +45,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         with closing(Store(store_config(settings, base))) as store:
             if options.shutdown:
                 request.make()
-                await_empty_node(store, settings.node)
+                await_empty_node(store, settings.node, request)
                 return Exit.OK
             check_format(store)
             if options.retire:

@@ -1,4 +1,4 @@
-"""Applies an explicit `no-quorum-policy` to this node's local resources while etcd is out of reach.
+"""Stops this node's local resources while etcd is out of reach: for an explicit `no-quorum-policy`, or a shutdown.
 
 This proves nothing to the other nodes: they still fence before they take over.
 """
@@ -24,6 +24,7 @@ from hamgr.clusterfile.load import ConfigError
 from hamgr.execd.helpers.cluster import ClusterAccess
 from hamgr.execd.ledger import Instance, Ledger
 from hamgr.execd.process import Launcher, lock_instance
+from hamgr.execd.shutdown import ShutdownRequest
 from hamgr.executor.ocf import Ocf
 from hamgr.local.protocol import REPROBE, Call, Reply, Update
 from hamgr.scheduler.engine import schedule
@@ -32,6 +33,8 @@ from hamgr.store.errors import StoreError
 
 _OPTION = "no-quorum-policy"
 _ACTIVE_POLICIES = ("stop", "demote", "suicide", "fence")
+_SHUTDOWN_PATIENCE_S = 10.0  # well within the time for which the shutdown waits
+_REFRESH_S = 10.0  # of the overrides, where only a shutdown would need them
 
 log = structlog.get_logger(__name__)
 
@@ -46,6 +49,7 @@ class QuorumPolicy:
         locks: Path,
         perform: Callable[[Call, Launcher], Reply],
         patience_s: float,
+        shutdown: ShutdownRequest,
     ) -> None:
         self._cluster = cluster
         self._ledger = ledger
@@ -53,7 +57,11 @@ class QuorumPolicy:
         self._perform = perform
         self._patience_s = patience_s
         self._contact_at = time.monotonic()
-        self._cib: Cib | None = None  # None: the policy leaves resources running
+        self._cib: Cib | None = None
+        self._file: Cib | None = None
+        self._refresh_at = 0.0
+        self._shutdown = shutdown
+        self._tried: set[tuple[str, str]] = set()  # instance and task: a repetition is no progress of the shutdown
 
     def note_contact(self) -> None:
         self._contact_at = time.monotonic()
@@ -61,28 +69,41 @@ class QuorumPolicy:
     def advance(self) -> None:
         if not self._is_cut_off():
             with suppress(StoreError, ConfigError):
-                is_active = _get_policy(self._cluster.read_applied_file()) in _ACTIVE_POLICIES
-                self._cib = self._cluster.read_cib() if is_active else None
+                self._tried.clear()
+                self._refresh()
                 self._report_changes()
-        elif self._cib is not None and (instances := self._ledger.list_all()):
-            self._enforce(self._cib, instances)
+        elif self._cib is not None and self._file is not None and (instances := self._ledger.list_all()):
+            policy = "stop" if self._shutdown.is_made() else _get_policy(self._file)
+            if policy in _ACTIVE_POLICIES:
+                self._enforce(self._cib, instances, policy)
+
+    def _refresh(self) -> None:
+        file = self._cluster.read_applied_file()
+        if file != self._file or _get_policy(file) in _ACTIVE_POLICIES or time.monotonic() >= self._refresh_at:
+            self._cib, self._file, self._refresh_at = self._cluster.read_cib(), file, time.monotonic() + _REFRESH_S
 
     def _is_cut_off(self) -> bool:
-        return time.monotonic() - self._contact_at >= self._patience_s
+        silent_s = time.monotonic() - self._contact_at
+        return silent_s >= self._patience_s or (silent_s >= _SHUTDOWN_PATIENCE_S and self._shutdown.is_made())
 
     def _report_changes(self) -> None:
         for marker in self._locks.glob("*.unreported"):
             self._cluster.write(Update(REPROBE, marker.stem, "", None))
             marker.unlink()
 
-    def _enforce(self, cib: Cib, instances: Sequence[Instance]) -> None:
+    def _enforce(self, cib: Cib, instances: Sequence[Instance], policy: str) -> None:
         transition = _plan_stops(cib, self._cluster.node, instances)
         graph = TransitionGraph(transition.actions, transition.edges)
         actions = {action.id: action for action in transition.actions}
+        spared = {a.resource for a in transition.actions if policy == "demote" and _is_promotable(cib, a.resource)}
         while ready := graph.ready():
             action = actions[ready[0]]
             graph.fire(action.id)
-            (graph.confirm if not _is_required(cib, action) or self._run(action) else graph.fail)(action.id)
+            task = action.task if action.kind == "rsc" else ""
+            if task == "demote" and not self._run(action):
+                spared.discard(action.resource)  # its stop must end the role
+            has_failed = task == "stop" and action.resource not in spared and not self._run(action)
+            (graph.fail if has_failed else graph.confirm)(action.id)
 
     def _run(self, action: GraphAction) -> bool:
         with lock_instance(self._locks / f"{action.resource}.lock") as lock:
@@ -91,6 +112,9 @@ class QuorumPolicy:
             if (instance := self._ledger.get(action.resource)) is None:
                 return True
             (self._locks / f"{action.resource}.unreported").touch()
+            if self._shutdown.is_made() and (action.resource, action.task) not in self._tried:
+                self._tried.add((action.resource, action.task))
+                self._shutdown.note_progress(action.timeout_ms / 1000)
             meta = {name: " " if name.startswith("notify_") else value for name, value in instance.call.meta.items()}
             meta |= {"name": action.task, "interval": "0"}
             call = replace(instance.call, task=action.task, interval_ms=0, timeout_ms=action.timeout_ms, meta=meta)
@@ -105,11 +129,6 @@ def _get_policy(cib: Cib) -> str:
 
 def _is_promotable(cib: Cib, instance: str) -> bool:
     return booleans.is_true(inherit_meta(cib, base_of(instance)).get("promotable"))
-
-
-def _is_required(cib: Cib, action: GraphAction) -> bool:
-    keeps_running = _get_policy(cib) == "demote" and _is_promotable(cib, action.resource)
-    return action.kind == "rsc" and (action.task == "demote" or (action.task == "stop" and not keeps_running))
 
 
 def _plan_stops(cib: Cib, node: str, instances: Sequence[Instance]) -> Transition:

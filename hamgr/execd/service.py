@@ -69,14 +69,20 @@ def serve(
         calls = store.read(f"{CALLS}{node}/")
         lanes.take(difference({}, calls.entries))
         stack.callback(store.watch(calls, lambda changes, _revision: lanes.take(changes)).stop)
-        quorum = QuorumPolicy(cluster, ledger, runtime / "instances", actions.perform, 2 * member_ttl_s)
         shutdown = ShutdownRequest(runtime, boot_id)
+        quorum = QuorumPolicy(cluster, ledger, runtime / "instances", actions.perform, 2 * member_ttl_s, shutdown)
 
         def describe() -> Presence:
             serves = any(instance.serves for instance in ledger.list_all())
             hazards = {name: why for name, why in actions.drbd_hazards.copy().items() if why and ledger.get(name)}
+            cut_off = {name: is_cut for name, is_cut in actions.drbd_cut_off.copy().items() if ledger.get(name)}
             return Presence(
-                boot_id, serves, shuts_down=shutdown.is_made(), refused_calls=refused.list_all(), drbd_hazards=hazards
+                boot_id,
+                serves,
+                shuts_down=shutdown.is_made(),
+                refused_calls=refused.list_all(),
+                drbd_hazards=hazards,
+                drbd_cut_off=cut_off,
             )
 
         closer = threading.Thread(target=_work_until, args=(stop, quorum, lanes), daemon=True)

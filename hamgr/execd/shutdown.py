@@ -14,6 +14,7 @@ from hamgr.cli.leader_client import ask_through
 from hamgr.cli.waiting import until_rest
 from hamgr.cluster.local_proofs import list_unstopped
 from hamgr.cluster.state import STATE, recorded
+from hamgr.execd.ledger import Ledger
 from hamgr.local.protocol import PRESENT, SHUTDOWN
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
@@ -32,6 +33,7 @@ class ShutdownRequest:
 
     def make(self) -> None:
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (self.directory / "shutdown-progress").unlink(missing_ok=True)
         (self.directory / "shutdown").write_text(self.boot_id)
 
     def cancel(self) -> None:
@@ -42,11 +44,27 @@ class ShutdownRequest:
             return (self.directory / "shutdown").read_text() == self.boot_id
         return False
 
+    def note_progress(self, busy_s: float) -> None:
+        """Tell the waiting command that the executor stops resources without a leader, and may need so long."""
+        with suppress(OSError):
+            (self.directory / "shutdown-progress").write_text(str(time.monotonic() + busy_s))
 
-def await_empty_node(store: Store, node: str) -> None:
-    """Wait for as long as the leader works on the request. Raises CommandError if resources are left."""
+    def read_progress(self) -> float:
+        """Return until when the executor is busy by the monotonic clock, or 0 if it has not acted on its own."""
+        with suppress(OSError, ValueError):
+            return float((self.directory / "shutdown-progress").read_text())
+        return 0
+
+    def is_node_empty(self) -> bool:
+        with suppress(FileNotFoundError):  # an instance has just been stopped
+            return not Ledger(self.directory / "instances", self.boot_id).list_all()
+        return False
+
+
+def await_empty_node(store: Store, node: str, request: ShutdownRequest) -> None:
+    """Wait while the leader or the executor works on the request. Raises CommandError if resources are left."""
     progress_at, obstacle = time.monotonic(), ""
-    while time.monotonic() - progress_at < _NO_PROGRESS_S:
+    while time.monotonic() - max(progress_at, request.read_progress()) < _NO_PROGRESS_S:
         try:
             state, has_executor = recorded(store.read(STATE)).state(node), store.get(PRESENT + node) is not None
             left, is_accepted = ", ".join(list_unstopped(state)), SHUTDOWN in state.attributes
@@ -64,6 +82,8 @@ def await_empty_node(store: Store, node: str) -> None:
                 obstacle = f"the leader does not stop {left}: see `hamgr why`, and check for maintenance"
                 progress_at = time.monotonic() if ask_through(store, AskRest()).doing else progress_at
         except StoreError as error:
+            if request.read_progress() and request.is_node_empty():
+                return
             obstacle = str(error)
         time.sleep(_POLL_S)
     raise CommandError(f"cannot move the resources of {node}: {obstacle}", Exit.UNAVAILABLE)

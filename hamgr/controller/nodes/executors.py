@@ -53,12 +53,19 @@ class Executors:
             return f"hamgr-execd on {node} has another boot id than its hamgrd (if that lasts, check boot-id-file)"
         return "" if self.is_running(node) else f"hamgr-execd is not running on {node}"
 
-    def list_findings(self, configured: Container[str]) -> Iterator[Finding]:
+    def list_findings(self, configured: Container[str], pinned: Container[str] = ()) -> Iterator[Finding]:
         """Yield what the executors report about their instances."""
         for node in sorted(self.present.copy().keys() & self.reports.copy().keys()):
             for instance, why in self.reports[node].drbd_hazards.items():
                 text = f"DRBD resource {instance} on {node}: {why} (docs/drbd.md)"
                 yield Finding("drbd-unsafe", text, resource=instance, node=node)
+            for instance, is_cut_off in self.reports[node].drbd_cut_off.items():
+                if is_cut_off and instance not in pinned:
+                    text = (
+                        f"DRBD resource {instance} on {node} is disconnected, and no constraint prevents its "
+                        f"promotion: if the other copy is primary, run `drbdadm outdate` on {node} (docs/drbd.md)"
+                    )
+                    yield Finding("drbd-unsafe", text, resource=instance, node=node)
             for instance, why in self.reports[node].refused_calls.items():
                 if instance in configured:
                     text = (

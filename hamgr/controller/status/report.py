@@ -382,8 +382,10 @@ class Reporter:
         yield from self._nodes_that_do_not_fence_themselves()
         yield from self._unfenceable()
         if not idle:
-            yield from self._executors.list_findings(self._cluster.configured.primitives)
-            yield from (pin.build_finding() for pin in list_pins(self._cluster_state.overrides.resources))
+            pins = list(list_pins(self._cluster_state.overrides.resources))
+            pinned = {name for pin in pins for name in self._cluster.configured.companions(pin.primitive)}
+            yield from self._executors.list_findings(self._cluster.configured.primitives, pinned)
+            yield from (pin.build_finding() for pin in pins)
         yield from self._others()
         for text in self._transitions.last.warnings if self._transitions.last is not None else ():
             yield Finding("scheduler", text)
