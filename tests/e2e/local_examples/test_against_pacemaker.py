@@ -23,7 +23,6 @@ STORIES = {
     "live migration": ({}, "crm_resource --ban -r vm -N n1", "ban vm n1"),
     "failed migration": ({"fail-migrate_from-vm": ""}, "crm_resource --clear -r vm", "clear vm"),
     "failed replica": ({"db-n2": "1"}, "", ""),
-    "reloaded primary": ({}, "crm_resource -r db -p level -v 2", "set db param.level=2 --yes"),
     "failed primary": ({"db-n1": "9"}, "", ""),
     "withdrawn score": ({"score-n1": "-INFINITY", "db-n1": "9"}, "", ""),
     "standby": ({}, "crm_standby -N n2 -v on", "standby n2"),

@@ -109,7 +109,8 @@ def test_a_service_with_a_generated_unit_is_monitored_by_its_script(nodes):
     n1.check("sh", "-c", "chmod +x /etc/init.d/script && systemctl daemon-reload")
     assert n1.show("script", "LoadState") == "loaded"
     n1.apply(f"{EXAMPLE}  - {{id: script, agent: 'service:script', operations: {{monitor: {{interval: 1s}}}}}}\n")
-    pid = wait_until(lambda: n1.run("cat", "/run/script.pid").stdout, 60)
+    wait_until(lambda: n1.run("cat", "/run/script.pid").stdout, 60)
+    pid = n1.check("cat", "/run/script.pid")
     n1.check("sh", "-c", f"kill {pid}")
     wait_until(lambda: n1.run("cat", "/run/script.pid").stdout not in ("", pid), 60)
 

@@ -30,7 +30,8 @@ def test_both_nodes_shut_down_and_one_serves_alone_after_its_boot(pair):
         assert done.returncode == 0, done.stderr
         pair.stop(node)
 
-    leader = wait_until(lambda: last_status(pair.store).leader, 60)
+    wait_until(lambda: last_status(pair.store).leader, 60)
+    leader = last_status(pair.store).leader
     start_group(pair, leader)
     with ThreadPoolExecutor() as pool:
         list(pool.map(shut_down, ("n1", "n2")))
