@@ -1,96 +1,115 @@
-"""The table, ratios, timelines and chart of `cloud_storage.py`."""
+"""The table, ratios and chart of `cloud_storage.py`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from math import isnan, nan
 from statistics import median
+from typing import NamedTuple
 
-PROFILES = ((0.3, 0.3), (5.0, 5.0), (20.0, 10.0))  # seconds to detach and to attach
-SYSTEMS = {
-    "pair": "hamgr, pair",
-    "single": "hamgr, single",
-    "taint": "Deployment, tainted when NotReady",
-    "plain": "Deployment",
+
+class Case(NamedTuple):
+    title: str
+    leaders: set[str]
+
+
+CASES = {
+    "none": Case("no leader", set()),
+    "hamgr": Case("hamgr's leader", {"hamgr"}),
+    "both": Case("hamgr's and etcd's leaders", {"hamgr", "etcd"}),
 }
-_COLORS = {"pair": "#1b7837", "single": "#2166ac", "taint": "#888888", "plain": "#cccccc"}
+STORAGE_S = {"fast": 0.3, "slow": 5.0}  # to detach, and again to attach
+MODES = ("pair", "adopted", "protected")
+SYSTEMS = {
+    "pair": "Replicated pair",
+    "adopted": "Adopted",
+    "protected": "Protected",
+    "taint": "Deployment, tainted when NotReady",
+    "plain": "Plain Deployment",
+}
+_COLORS = {"pair": "#1b7837", "adopted": "#2166ac", "protected": "#67a9cf", "taint": "#888888", "plain": "#cccccc"}
 _LEFT, _BARS, _ROW = 240, 380, 22
 
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """profile: an index of PROFILES. start_s: the database's own start. steps: seconds after the fault, and what."""
+    """case: which leaders died too. intact: the audit passed. steps: hamgr's events, in seconds after the crash."""
 
     system: str
-    profile: int
-    fault: str
+    storage: str
+    case: str
     outage_s: float
+    verdict_s: float | None
     recovered: bool
-    passed: bool
-    moved: bool
-    start_s: float
+    intact: bool
     rows: int
     load: float
+    crashed_at: float
     steps: list[tuple[float, str]]
 
+    @property
+    def passed(self) -> bool:
+        return self.intact and (self.recovered or self.system == "plain")
 
-def _select(runs: Sequence[Run], system: str, profile: int, fault: str = "crash") -> list[Run]:
-    chosen = (run for run in runs if (run.system, run.profile, run.fault) == (system, profile, fault))
-    return sorted(chosen, key=lambda run: run.outage_s)
+
+def _group(runs: Sequence[Run]) -> Iterator[tuple[str, str, dict[str, list[Run]]]]:
+    """Yield each measured storage and case, with its runs by system."""
+    for storage in STORAGE_S:
+        for case in CASES:
+            if own := [run for run in runs if (run.storage, run.case) == (storage, case)]:
+                yield storage, case, {system: [run for run in own if run.system == system] for system in SYSTEMS}
 
 
 def _median_s(runs: Sequence[Run]) -> float:
-    return median(run.outage_s for run in runs) if runs and all(run.recovered for run in runs) else nan
+    return median(run.outage_s for run in runs)
 
 
 def _describe(runs: Sequence[Run]) -> str:
-    if isnan(_median_s(runs)):
-        return f"down after {runs[-1].outage_s:.0f} s" if runs else "-"
-    return f"{_median_s(runs):.1f} s ({runs[0].outage_s:.1f}-{runs[-1].outage_s:.1f})"
+    outages = sorted(run.outage_s for run in runs)
+    if not runs:
+        return "-"
+    if not all(run.recovered for run in runs):
+        return f"still down after {outages[-1]:.0f} s"
+    return f"{_median_s(runs):.1f} s" + (f" ({outages[0]:.1f}-{outages[-1]:.1f})" if len(runs) > 1 else "")
 
 
 def list_report_lines(runs: Sequence[Run]) -> Iterator[str]:
-    """Yield a Markdown table, then the timeline of hamgr's median runs on the slowest storage."""
-    profiles = range(len(PROFILES))
-    outages = {system: [_median_s(_select(runs, system, p)) for p in profiles] for system in SYSTEMS}
-    floors = [sum(PROFILES[p]) + median([run.start_s for run in _select(runs, "single", p)] or [nan]) for p in profiles]
-    rows = {"Detach / attach": [f"{detach:g} s / {attach:g} s" for detach, attach in PROFILES], "---": ["---"] * 3}
-    rows |= {title: [_describe(_select(runs, system, p)) for p in profiles] for system, title in SYSTEMS.items()}
-    rows["Floor: detach + attach + database start"] = [f"{floor:.1f} s" for floor in floors]
-    rows["Single / floor"] = [f"{outages['single'][p] / floors[p]:.2f}" for p in profiles]
-    rows["Single / tainted"] = [f"{outages['single'][p] / outages['taint'][p]:.2f}" for p in profiles]
-    rows["Pair / pair on the fastest storage"] = [f"{outages['pair'][p] / outages['pair'][0]:.2f}" for p in profiles]
-    for title, cells in rows.items():
-        yield f"| {title} | {' | '.join('-' if 'nan' in cell else cell for cell in cells)} |"
+    """Yield a Markdown table, what each leader's loss costs, and the result of the audits."""
+    groups = {(storage, case): own for storage, case, own in _group(runs)}
+    yield f"| Detach, attach | Lost with the host | {' | '.join(SYSTEMS.values())} |"
+    yield "| --- " * (2 + len(SYSTEMS)) + "|"
+    for (storage, case), own in groups.items():
+        cells = (f"{_describe(each)}, n={len(each)}" if each else "-" for each in own.values())
+        yield f"| {STORAGE_S[storage]:g} s each | {CASES[case].title} | {' | '.join(cells)} |"
     yield ""
-    if blips := _select(runs, "single", profiles[-1], "blip"):
-        moved = sum(run.moved for run in blips)
-        yield f"A 4 s network interruption on the slowest storage: {_describe(blips)}, {moved} of {len(blips)} moved"
-    for system, title in SYSTEMS.items():
-        if own := [run for run in runs if run.system == system]:
-            failed, loads = sum(not run.passed for run in own), [run.load for run in own]
-            found = f"{len(own)} runs, {failed} failed, {sum(run.rows for run in own)} acknowledged rows found"
-            yield f"{title}: {found}, load {min(loads):.0f} to {max(loads):.0f}"
-    for system in ("single", "pair"):
-        if slowest := _select(runs, system, profiles[-1]):
-            yield f"\n{SYSTEMS[system]}, the median run on the slowest storage:"
-            yield from (f"{at_s:7.2f} s  {step}" for at_s, step in slowest[len(slowest) // 2].steps)
+    for (storage, case), own in groups.items():
+        for system, ordinary in groups.get((storage, "none"), {}).items():
+            if case != "none" and ordinary and own[system] and all(run.recovered for run in ordinary + own[system]):
+                ratio = _median_s(own[system]) / _median_s(ordinary)
+                yield f"{SYSTEMS[system]}, with {CASES[case].title}: {ratio:.2f} times an ordinary crash"
+    for (storage, case), own in groups.items():
+        if verdicts := [run.verdict_s for mode in MODES for run in own[mode] if run.verdict_s is not None]:
+            spread = f"{median(verdicts):.1f} s ({min(verdicts):.1f}-{max(verdicts):.1f})"
+            yield f"The node counts as lost, {storage} storage, with {CASES[case].title}: {spread}"
+    loads, failed = [run.load for run in runs], sum(not run.passed for run in runs)
+    audited = f"{sum(run.rows for run in runs)} acknowledged rows audited"
+    yield f"{len(runs)} runs, {failed} failed, {audited}, load {min(loads):.0f} to {max(loads):.0f}"
 
 
 def draw_chart(runs: Sequence[Run]) -> str:
-    """Return an SVG with a bar for each system and profile."""
+    """Return an SVG with a bar for each cell of the table."""
     scale, y = _BARS / max(run.outage_s for run in runs), _ROW
     parts = [f'<text x="10" y="{y}" font-size="15">Time without writes after a host crash: median (range)</text>']
-    for profile, (detach_s, attach_s) in enumerate(PROFILES):
+    for storage, case, by_system in _group(runs):
         y += _ROW + 10
-        parts.append(f'<text x="10" y="{y}" font-weight="bold">Detach {detach_s:g} s, attach {attach_s:g} s</text>')
-        for system, title in SYSTEMS.items():
-            if own := _select(runs, system, profile):
+        heading = f"Detach and attach {STORAGE_S[storage]:g} s each, {CASES[case].title} on the host"
+        parts.append(f'<text x="10" y="{y}" font-weight="bold">{heading}</text>')
+        for system, own in by_system.items():
+            if own:
                 y += _ROW
-                width = round(scale * (own[-1].outage_s if isnan(_median_s(own)) else _median_s(own)))
+                width = round(scale * _median_s([run for run in own if not run.recovered] or own))
                 parts += [
-                    f'<text x="{_LEFT - 8}" y="{y}" text-anchor="end">{title}</text>',
+                    f'<text x="{_LEFT - 8}" y="{y}" text-anchor="end">{SYSTEMS[system]}</text>',
                     f'<rect x="{_LEFT}" y="{y - 13}" width="{width}" height="16" fill="{_COLORS[system]}"/>',
                     f'<text x="{_LEFT + width + 6}" y="{y}">{_describe(own)}</text>',
                 ]
