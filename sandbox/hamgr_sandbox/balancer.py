@@ -154,6 +154,7 @@ class Port:
         self._backends: tuple[Backend, ...] = ()
         self._turn = itertools.count()
         self._open: dict[Half, Backend] = {}
+        self._dialing: dict[asyncio.Timeout, Backend] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._server: asyncio.Server | None = None
 
@@ -169,8 +170,11 @@ class Port:
         )
 
     def set_backends(self, backends: tuple[Backend, ...]) -> None:
-        """Connections to backends that are no longer named end now."""
+        """Connections to backends that are no longer named end now, and so do attempts to reach them."""
         for gone in set(self._backends) - set(backends):
+            for timeout, backend in self._dialing.items():
+                if backend == gone and not timeout.expired():
+                    timeout.reschedule(0)
             cut = [half for half, backend in self._open.items() if backend == gone]
             for half in cut:
                 if half.peer is not None:
@@ -218,12 +222,16 @@ class Port:
             tried.add(backend)
             server = Half()
             server.peer = client  # from the first byte: database servers speak first
+            timeout = asyncio.timeout(CONNECT_TIMEOUT_S)
+            self._dialing[timeout] = backend
             try:
-                async with asyncio.timeout(CONNECT_TIMEOUT_S):
+                async with timeout:
                     await loop.create_connection(lambda server=server: server, *backend)  # type: ignore[misc]
             except OSError as error:
                 log.debug("%s:%d: %s:%d does not answer: %s", *self.where, *backend, error)
                 continue
+            finally:
+                del self._dialing[timeout]
             client.peer = server
             self._open[server] = backend
             if client.lost.is_set() or backend not in self._backends:

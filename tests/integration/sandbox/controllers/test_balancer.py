@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -12,7 +13,7 @@ from itertools import count
 import pytest
 from fixtures.control_plane import until
 from hamgr_sandbox.apiserver.server import ApiServer, running
-from hamgr_sandbox.balancer import Balancer, ingress_of
+from hamgr_sandbox.balancer import Balancer, Port, ingress_of
 from hamgr_sandbox.client import Access, Client, Object
 
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
@@ -201,3 +202,22 @@ def test_a_restarted_balancer_gives_each_service_its_own_address_back() -> None:
         await asyncio.gather(again, return_exceptions=True)
 
     play(story)
+
+
+def test_a_client_does_not_wait_for_a_silent_backend_that_has_left(monkeypatch):
+    monkeypatch.setattr("hamgr_sandbox.balancer.CONNECT_TIMEOUT_S", 600)
+
+    async def story(silent):
+        with contextlib.closing(Port(POOL[0], PORT)) as port:
+            await port.listen()
+            port.set_backends((silent,))
+            async with backend() as where, asyncio.timeout(30):
+                reader, writer = await asyncio.open_connection(*port.where)
+                await asyncio.sleep(0.1)
+                port.set_backends((where,))
+                assert await reader.readline() == b"hello\n"
+                writer.close()
+
+    # A listener with a full queue drops further attempts.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        asyncio.run(story(full.getsockname()))
