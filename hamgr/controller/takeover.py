@@ -46,7 +46,7 @@ class Takeover:
         if (leader := self._store.get(LEADER)) is None:
             return True  # the watch for vacancies may hang on an etcd member of the silent node
         node = name_holder(leader)
-        if node not in silent or not self._lookout.is_lost(node) or is_renewed(*self._store.lease_left_s(leader.lease)):
+        if node not in silent or not self._is_gone(node, leader.lease):
             return False
         read = self._store.read_each((WRITES, MEMBERS, FENCES))
         unreadable: dict[str, str] = {}
@@ -57,3 +57,10 @@ class Takeover:
                 log.warning("takeover_awaits_expiry", leader=node, why=why)
             return False
         return self._leadership.depose(leader, read[WRITES].mod_revision(WRITES))
+
+    def _is_gone(self, node: str, lease: int) -> bool:
+        is_lost = self._lookout.is_lost(node)
+        granted_s, left_s = self._store.lease_left_s(lease)
+        if left_s >= granted_s:  # a new etcd leader has extended the lease, and a renewal would have shortened it
+            return self._lookout.is_unreachable(node)
+        return is_lost and not is_renewed(granted_s, left_s)

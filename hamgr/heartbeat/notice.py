@@ -16,7 +16,7 @@ import structlog
 
 from hamgr.clock import boottime
 from hamgr.heartbeat.hearing import SUSPECT_S, Hearing
-from hamgr.heartbeat.verdict import Evidence, is_lost
+from hamgr.heartbeat.verdict import Evidence, is_lost, is_unreachable
 from hamgr.kube.kubelets import Heard
 from hamgr.store.errors import StoreError
 
@@ -108,15 +108,22 @@ class Notice:
         if silent_s is None or silent_s < _ASK_ETCD_FROM_S:
             return False
         self._begin("etcd", node, self._ask_etcd, _ASK_ETCD_AGAIN_S)
+        return is_lost(self._gather(node, others, kubelet_silent), self._silence_s)
+
+    def is_unreachable(self, node: str, others: Collection[str], *, kubelet_silent: bool) -> bool:
+        """`lost` without asking etcd. That is not enough for a fence."""
+        return is_unreachable(self._gather(node, others, kubelet_silent), self._silence_s)
+
+    def _gather(self, node: str, others: Collection[str], kubelet_silent: bool) -> Evidence:
+        silent_s = self._hearing.silent_s(node)
         others = self._hearing.find_voters(node, others)
-        evidence = Evidence(
+        return Evidence(
             silent_s=silent_s,
             reports=len(self._hearing.reporters(node, self._silence_s).intersection(others)),
             others=len(others),
-            unanswered=kubelet_silent and self._is_unanswered(node, silent_s),
+            unanswered=kubelet_silent and self._is_unanswered(node, silent_s or 0.0),
             unrenewed=self._has_missed_renewals(node),
         )
-        return is_lost(evidence, self._silence_s)
 
     def _is_unanswered(self, node: str, silent_s: float) -> bool:
         """Whether its hamgrd was asked since it fell silent, lately, and has not answered."""

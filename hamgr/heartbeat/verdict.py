@@ -29,7 +29,12 @@ class Evidence:
 
 def is_lost(evidence: Evidence, silence_s: float) -> bool:
     """Whether the node is gone. False: it lives, or nobody can tell yet, and its lease decides."""
+    return is_unreachable(evidence, silence_s) and evidence.unrenewed
+
+
+def is_unreachable(evidence: Evidence, silence_s: float) -> bool:
+    """Whether a majority misses the node and nothing there answers. It may still reach etcd."""
     if evidence.silent_s is None or evidence.silent_s < silence_s:
         return False
     majority = evidence.others // 2 + 1
-    return 1 + evidence.reports >= majority and evidence.unanswered and evidence.unrenewed
+    return 1 + evidence.reports >= majority and evidence.unanswered

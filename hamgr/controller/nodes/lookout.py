@@ -38,10 +38,18 @@ class Lookout:
 
     def is_lost(self, name: str) -> bool:
         """Judge a node as a leader would. All daemons vote, because a follower has not read the cluster file."""
+        voters = self._hearing.list_members() - {name}
+        return self._notice.lost(name, voters, kubelet_silent=self._is_kubelet_silent(name))
+
+    def is_unreachable(self, name: str) -> bool:
+        """`is_lost`, whether or not the node renews its member lease."""
+        voters = self._hearing.list_members() - {name}
+        return self._notice.is_unreachable(name, voters, kubelet_silent=self._is_kubelet_silent(name))
+
+    def _is_kubelet_silent(self, name: str) -> bool:
         node = self._find_node(name)
         contact = None if node is None or self._kubelets is None else self._kubelets.look(node)
-        is_silent = node is None or (contact is not None and contact.silent_for_s is not None)
-        return self._notice.lost(name, self._hearing.list_members() - {name}, kubelet_silent=is_silent)
+        return node is None or (contact is not None and contact.silent_for_s is not None)
 
     def _find_node(self, name: str) -> Obj | None:
         return None if self._cache is None else self._cache.get(NODE, name)

@@ -20,7 +20,12 @@ from hamgr.store.membership import MemberInfo
 
 pytestmark = pytest.mark.etcd
 
-LOST = SimpleNamespace(dial_kubelets=lambda: None, list_silent=lambda: {"n1"}, is_lost=lambda _node: True)
+LOST = SimpleNamespace(
+    dial_kubelets=lambda: None,
+    list_silent=lambda: {"n1"},
+    is_lost=lambda _node: True,
+    is_unreachable=lambda _node: True,
+)
 NEVER_S = 600  # no lease expires during a test
 
 
@@ -90,6 +95,18 @@ def test_a_leader_that_renews_its_lease_stays(daemons, monkeypatch):
 def test_a_leader_whose_node_is_not_lost_stays(daemons, view):
     assert not daemons.take_over(lookout=SimpleNamespace(**vars(LOST) | view))
     assert daemons.old.confirmed()
+
+
+@pytest.mark.parametrize("has_renewed", [False, True])
+def test_after_an_election_in_etcd_an_unreachable_leader_stays_only_if_it_has_renewed(start, etcd_server, has_renewed):
+    daemons = start(etcd_server)
+    etcd_server.kill()
+    etcd_server.heartbeat_ms, etcd_server.election_ms = 100, 3000  # leases are extended by that
+    etcd_server.start()
+    if has_renewed:
+        daemons.store.keep_alive(daemons.old.lease)
+    daemons.take_over(lookout=SimpleNamespace(**vars(LOST) | {"is_lost": lambda _node: False}))
+    assert daemons.old.confirmed() == has_renewed
 
 
 def test_one_of_two_candidates_wins(daemons):
