@@ -30,12 +30,13 @@ def list_instances(status: StatusDoc, cib: Cib) -> Iterator[dict[str, str]]:
             there = attributes.get(leaf.nodes[0], {}) if leaf.nodes else {}
             lag = ReplicaStatus.from_attributes(leaf.id, there).text or "in sync"
             lost = is_lost(leaf, status.nodes)
+            has_lag = is_replica and leaf.purpose == REPLICA and not lost and leaf.pending != "Starting"
             yield {
                 "instance": leaf.id,
                 "role": "UNCLEAN" if lost else "FAILED" if leaf.failed else leaf.pending or leaf.role,
                 "node": ", ".join(leaf.nodes),
                 "address": ", ".join(own) if leaf.nodes else "",
-                "lag": lag if is_replica and leaf.purpose == REPLICA and not lost else "",
+                "lag": lag if has_lag else "",
                 "failover": _judge_failover(status, top, leaf, there) if leaf.nodes else "",
             }
 

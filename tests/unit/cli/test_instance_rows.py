@@ -32,3 +32,11 @@ def test_a_resource_without_a_pod_is_listed_only_if_it_replicates_data():
     status = StatusDoc("shop", nodes=(NodeStatus("n1", online=True),), resources=resources)
     (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
     assert (row["instance"], row["role"], row["node"]) == ("store:0", "Promoted", "n1")
+
+
+@pytest.mark.parametrize(("pending", "lag"), [("Starting", ""), ("", "in sync")])
+def test_a_replica_is_not_in_sync_while_it_starts(pending, lag):
+    replica = ResourceStatus("store:1", role="Unpromoted", nodes=("n1",), purpose=REPLICA, pending=pending)
+    status = StatusDoc("shop", nodes=(NodeStatus("n1", online=True),), resources=(replica,))
+    (row,) = list_instances(status, load_yaml(CLUSTER, "c.yaml", REGISTRY.specs()).to_live_cib())
+    assert row["lag"] == lag
