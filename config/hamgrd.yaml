@@ -36,7 +36,7 @@ kubernetes:
 #   lease-age: 25s               # nodes without hamgrd: age of their Kubernetes Lease at which they are lost
 #   settle: 4s                   # grace period for missing members after an etcd outage
 #   join-wait: 15s               # a new cluster waits this long for nodes that were never seen
-#   witness: 5s                  # grace period for a silent node whose master still replicates
+#   witness: 5s                  # grace period for a silent node whose primary still replicates
 #   api-stale: 10s               # a leader that cannot reach the API server for this long hands over
 
 # heartbeats:                    # sent between the hamgrds: a silent node is detected in two seconds

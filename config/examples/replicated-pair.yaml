@@ -1,5 +1,5 @@
-# Master and replica: two MariaDB servers with a disk each. The Kubernetes objects are in mariadb-replicated.yaml.
-# When the master's node is lost, a replica that has every acknowledged row takes over, or the master's disk is brought
+# Primary and replica: two MariaDB servers with a disk each. The Kubernetes objects are in mariadb-replicated.yaml.
+# When the primary's node is lost, a replica that has every acknowledged row takes over, or the primary's disk is brought
 # up elsewhere: whichever loses nothing.
 cluster: sandbox
 nodes: [n1, n2, n3]
@@ -17,8 +17,8 @@ resources:
           params:
             template_from: statefulset/mariadb     # scaled to 0: hamgr runs its pods
             replica_secret: mariadb-replica
-            promote_after: replication-proof       # do not wait for the old master's disk to detach
-            sync_relay_log: false                  # full write throughput; see docs/replication.md
+            promote_after: replication-proof       # do not wait for the old primary's disk to detach
+            sync_relay_log: false                  # full write throughput; see docs/replication-safety.md
   - {id: writes, agent: service, params: {service: mariadb-rw, resource: mariadb}}
   - {id: reads, agent: service, params: {service: mariadb-ro, resource: mariadb, role: unpromoted}}
 

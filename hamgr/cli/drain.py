@@ -134,7 +134,7 @@ def advise(ctx: click.Context, /, node: str, output: str) -> int:
 @click.option(
     "--anyway",
     is_flag=True,
-    help="Drain even if a foreign pod or an unmanaged resource stays, or the master cannot switch over now.",
+    help="Drain even if a foreign pod or an unmanaged resource stays, or the primary cannot switch over now.",
 )
 @click.option(
     "--wait",

@@ -7,30 +7,22 @@ import sys
 from pathlib import Path
 
 import pytest
+from fixtures.manual import ROOT, SHOULD_WRITE, list_commands, write_output
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
-ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/tutorial.md"
 TASK_PAGES = [
     ROOT / f"docs/{name}.md" for name in ("protect", "adopt", "operations", "monitoring", "nodes", "templates")
 ]
-BLOCK = re.compile(r"(```sh\n(.*?)```\n)(```text\n.*?```\n)?", re.DOTALL)
 SEPARATOR = "end-of-block\n"
-
-
-def list_commands(page):
-    return [block[2] for block in BLOCK.finditer(page.read_text())]
-
-
-def write_output(page, output):
-    page.write_text(BLOCK.sub(lambda m: m[1] + (f"```text\n{output[m[2]]}```\n" if m[3] else ""), page.read_text()))
 
 
 def run_commands(commands, tmp_path):
     """Run the blocks in one shell, and return the standard output of each."""
     env = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     env["HAMGR_SANDBOX_DIR"] = str(tmp_path / "sandbox")
-    options = {"cwd": ROOT, "env": env, "capture_output": True, "text": True, "timeout": 500}
+    (tmp_path / "config").symlink_to(ROOT / "config")
+    options = {"cwd": tmp_path, "env": env, "capture_output": True, "text": True, "timeout": 500}
     try:
         done = subprocess.run(["bash", "-exc", f"echo {SEPARATOR}".join(commands)], check=False, **options)
     finally:
@@ -45,7 +37,7 @@ def test_the_tutorial(tmp_path):
     assert "1 of 1 ready" in output["hamgr status\n"]
     assert "fell silent" in output["hamgr incident\n"]
     assert "No acknowledged write can have been lost" in output["hamgr incident\n"]
-    if os.environ.get("HAMGR_WRITE_DOCS"):
+    if SHOULD_WRITE:
         write_output(PAGE, output)
         summary, readme = output["hamgr incident\n"].partition("\n\n")[0], ROOT / "README.md"
         readme.write_text(
@@ -60,6 +52,21 @@ def test_the_task_pages(tmp_path):
     output = run_commands([list_commands(PAGE)[0], *commands], tmp_path)
     assert "parked on" in output["hamgr status\n"]
     assert "runs without hamgr" in output[commands[-1]]
-    if os.environ.get("HAMGR_WRITE_DOCS"):
+    if SHOULD_WRITE:
         for page in TASK_PAGES:
             write_output(page, output)
+
+
+def test_the_replication_and_backup_pages(tmp_path):
+    """tests/incidents/test_backup.py checks the restored rows, and runs the last block of the backup page."""
+    replication, backup = ROOT / "docs/replication.md", ROOT / "docs/backup.md"
+    start = 'hamgr sandbox up\neval "$(hamgr sandbox env)"\nexport MYSQL_PWD=change-me\n'
+    set_up, settle, show, switch_over = list_commands(replication)
+    dump, restore, _ = list_commands(backup)
+    output = run_commands([start, set_up, settle, show, dump, restore, settle, switch_over], tmp_path)
+    if SHOULD_WRITE:
+        write_output(replication, output)
+        write_output(backup, output)
+    assert {"Promoted", "Unpromoted"} <= set(output[show].split())
+    assert "Dump completed" in output[dump]
+    assert "mariadb:1" in output[switch_over]
