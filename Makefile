@@ -11,7 +11,8 @@ SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 # make test and make test-pythons run these too; make unit leaves them out.
-SIMULATIONS = tests/scheduler/differential tests/unit/sandbox $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py))
+SIMULATIONS = tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
+  $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
 .PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
@@ -23,7 +24,7 @@ setup: ## install Debian packages and the virtual environment
 	@tools/setup
 
 setup-real: ## setup, plus a real Kubernetes for the sandbox (root; micromamba or conda)
-	@tools/setup-real pg_ctlcluster:postgresql psql:postgresql-client
+	@tools/setup-real etcdctl:etcd-client pg_ctlcluster:postgresql psql:postgresql-client
 
 ifneq ($(filter classic vm drbd,$(SET)),)
 demo: demo-$(SET)
@@ -120,8 +121,9 @@ campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox wi
 campaign-protected: setup-real ## N (30) fault schedules against protected workloads, with hamgr from its chart (FIRST=123 N=1 repeats one)
 	HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -rP tests/real/test_protect_campaign.py $(PYTEST_ARGS)
 
-tutorial: setup ## run docs/tutorial.md, and write the commands' output into it (root)
+tutorial: setup-real ## run the tutorial and the task pages, and write the commands' output into them (root)
 	HAMGR_WRITE_DOCS=1 $(BIN)/pytest -q tests/e2e/test_tutorial.py
+	HAMGR_WRITE_DOCS=1 tools/test-real -q tests/real/test_manual.py
 
 soak: setup ## HOURS (2) of a sandbox with 50 databases and a fault a minute: checks for lost rows and leaks
 	@$(BIN)/python bench/soak.py --hours $(or $(HOURS),2) $(SOAK_ARGS)
@@ -156,7 +158,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real ## a host crash with fast and slow storage, beside a plain Deployment; draws docs/failover.svg (root; about an hour)
+bench-cloud: setup-real ## a host crash with fast and slow storage, beside a plain Deployment; draws docs/failover.svg (root; about 25 minutes)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-replication

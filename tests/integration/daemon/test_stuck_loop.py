@@ -77,7 +77,7 @@ class Daemons:
         self.processes["n1"].send_signal(signal.SIGCONT)
 
 
-@pytest.fixture(params=long_but(["Python", "C", "SIGSTOP"], "Python", "C"))
+@pytest.fixture(params=long_but(["Python", "C", "SIGSTOP"], "Python"))
 def daemons(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Daemons]:
     made = Daemons(tmp_path, request.param, {})
     yield made

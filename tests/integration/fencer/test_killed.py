@@ -89,7 +89,9 @@ def leaders(etcd_server: EtcdServer, api_server: Path, world: World, tmp_path: P
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("protected", [False, True], ids=["resources", "protected"])
+@pytest.mark.parametrize(
+    "protected", [pytest.param(False, marks=pytest.mark.long), True], ids=["resources", "protected"]
+)
 def test_sigkill_at_every_point_of_every_level(leaders: Leaders, protected: bool) -> None:
     began, total = time.monotonic(), 0
     for name in (name for name, scenario in SCENARIOS.items() if scenario.protected == protected):
