@@ -55,6 +55,7 @@ class Act:
     effect: Effect
     pods: tuple[PodRef, ...] = ()
     volumes: tuple[VolumeRef, ...] = ()
+    beside: Act | None = None  # an independent act to carry out at the same time
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,22 +186,28 @@ def _intent(record: FenceRecord, seen: Seen) -> Step:
 
 def _cut(record: FenceRecord, seen: Seen) -> Step:
     reachable = tuple(pod for pod in record.pods if _pod(seen, pod).active)
+    to_tell = tuple(rival.pod for rival in seen.rivals if not (rival.attached or rival.terminating))
+    unpark = Act(Effect.UNPARK, pods=to_tell) if to_tell else None
     if reachable:
-        return Act(Effect.CUT_CLIENTS, pods=reachable)
-    return _unpark(seen) or _advance(record)
+        return Act(Effect.CUT_CLIENTS, pods=reachable, beside=unpark)
+    if _goes_by_disk(record, seen):
+        # A dead node releases no disk when its pods are deleted, and a promotion waits for that deletion.
+        return unpark or _advance(record)
+    return unpark or _await_unparked(seen, seen.phase_s) or _advance(record)
 
 
-def _unpark(seen: Seen) -> Step | None:
-    """Send away parked pods that would take the released disk. By force goes one whose kubelet does not confirm its
-    end, as long as no attachment names its node.
-    """
-    waiting = [rival for rival in seen.rivals if not rival.attached]
-    to_tell = tuple(rival.pod for rival in waiting if not rival.terminating)
-    if to_tell:
-        return Act(Effect.UNPARK, pods=to_tell)
-    if waiting and seen.phase_s >= UNPARK_PATIENCE_S:
-        return Act(Effect.UNPARK_BY_FORCE, pods=tuple(rival.pod for rival in waiting))
-    return Wait(reason("waiting-unpark", pod=str(waiting[0].pod))) if waiting else None
+def list_leaving_rivals(seen: Seen) -> tuple[PodRef, ...]:
+    """Return the parked pods that were sent away, and must be gone before a disk is released."""
+    return tuple(rival.pod for rival in seen.rivals if rival.terminating and not rival.attached)
+
+
+def _await_unparked(seen: Seen, waited_s: float) -> Step | None:
+    """A parked pod whose kubelet does not confirm its end is deleted by force, unless an attachment names its node."""
+    if not (leaving := list_leaving_rivals(seen)):
+        return None
+    if waited_s >= UNPARK_PATIENCE_S:
+        return Act(Effect.UNPARK_BY_FORCE, pods=leaving)
+    return Wait(reason("waiting-unpark", pod=str(leaving[0])))
 
 
 def _stop(record: FenceRecord, seen: Seen) -> Step:
@@ -292,6 +299,8 @@ def _detach(record: FenceRecord, seen: Seen) -> Step:
     pods = _delete(record, seen)
     if not isinstance(pods, Advance):
         return pods  # a pod that came back keeps its volume attached
+    if step := _await_unparked(seen, seen.level_s):
+        return step
     attached = {volume.pv: seen.attachments.get(volume.pv, AttachmentSeen()) for volume in record.volumes}
     new = tuple(
         _with_attachment(volume, attached[volume.pv])

@@ -57,6 +57,7 @@ class Run:
         self.record = record
         self._last_pods: dict[str, Obj] = {}
         self._powered_on = False
+        self._awaits_rivals = True  # until a look shows that no parked pod is still leaving
         self._began = around.clock()
         self._unfit: Reason | None = None
         self._until_detached: Callable[[float], object] = time.sleep
@@ -142,8 +143,9 @@ class Run:
             seen = replace(seen, pods=self._look_at_pods(record))
         if record.phase in (Phase.DELETE, Phase.DETACH):
             seen = replace(seen, arrivals=protected.see_arrivals(kube, record))
-        if record.phase is Phase.CUT:
+        if record.phase is Phase.CUT or (record.phase is Phase.DETACH and self._awaits_rivals):
             seen = replace(seen, rivals=observe.see_rivals(kube, record, self._around.cluster))
+            self._awaits_rivals = bool(machine.list_leaving_rivals(seen))
         if record.phase is Phase.DETACH:
             seen = replace(seen, attachments=observe.see_attachments(kube, record))
         before_deletion = record.phase in _LOOKS_AT_PODS and (spec_of(record).proves_node_off or record.protected)
@@ -207,7 +209,7 @@ class Run:
                 self._fail(step.why)
             case Wait():
                 self._tell_wait(step.what)
-                if self.record.phase is Phase.DETACH:
+                if self.record.phase is Phase.DETACH and not machine.list_leaving_rivals(seen):
                     self._rest(FIRST_PAUSE_S)
                     self._until_detached(max(self._pause_s, DETACH_PAUSE_S))
                 else:
@@ -229,7 +231,8 @@ class Run:
         elif act.effect is Effect.POWER_ON and self._isolation is not None:
             self._power_on()
         else:
-            effects.carry_out(self._around.kube, self.record, act, seen)
+            acts = (act, act.beside) if act.beside else (act,)
+            at_once(lambda each: effects.carry_out(self._around.kube, self.record, each, seen), acts)
         if act.effect is Effect.KEEP_OFF:
             self._rest(TAINT_SEEN_S)
         if act.effect in (Effect.REMOVE_IN_USE, Effect.MARK_IN_USE, Effect.RETRY_DETACH):

@@ -121,6 +121,23 @@ def test_clients_are_cut_off_before_the_pod_goes(world: World, fence: RunFence) 
     assert labels == {Phase.CUT: "active", Phase.DELETE: None}
 
 
+def test_a_parked_pod_outlasts_the_dead_pod_but_not_its_attachment(world, fence, monkeypatch):
+    world.pod("db-n3", "n3")
+    path = POD.path("db-n3", "default")
+    world.kube.patch_merge(path, {"metadata": {"annotations": {"hamgr.io/parked": "true"}}})
+    world.kube.patch_merge(f"{path}/status", {"status": {"phase": "Pending", "containerStatuses": None}})
+    deleted, delete = [], world.kube.delete
+
+    def record_deletion(path, **options):
+        deleted.append((path.rpartition("/")[2], options["grace"]))
+        return delete(path, **options)
+
+    monkeypatch.setattr(world.kube, "delete", record_deletion)
+    (attachment,) = world.attachments()
+    assert fence(target=Target("n1", parked_may_stay=())).outcome is Outcome.SUCCEEDED
+    assert deleted == [("db-n3", 2), ("db-n1", 0), ("db-n3", 0), (attachment, 0)]
+
+
 def test_the_volume_stays_in_use_until_the_detach_is_proved(
     world: World, make_fencer: Callable[..., Fencer], records: MemoryRecords
 ) -> None:

@@ -484,7 +484,7 @@ def test_a_report_of_an_earlier_boot_is_no_sign_of_a_new_start() -> None:
 
 
 def test_nothing_is_released_before_the_parked_pods_that_would_take_it_are_gone() -> None:
-    record, one = a_record(phase=Phase.CUT), PodRef("default", "db-n3", "u3", "db")
+    record, one = a_record(phase=Phase.CUT, target=Target("n1", alive=True)), PodRef("default", "db-n3", "u3", "db")
     assert next_step(record, seen(rivals=(RivalSeen(one),))) == Act(Effect.UNPARK, pods=(one,))
     going = RivalSeen(one, terminating=True)
     step = next_step(record, seen(rivals=(going,), phase_s=UNPARK_PATIENCE_S - 0.1))
@@ -492,6 +492,21 @@ def test_nothing_is_released_before_the_parked_pods_that_would_take_it_are_gone(
     assert "default/db-n3" in str(step.what)
     by_force = Act(Effect.UNPARK_BY_FORCE, pods=(one,))
     assert next_step(record, seen(rivals=(going,), phase_s=UNPARK_PATIENCE_S)) == by_force
+
+
+def test_on_a_dead_node_only_the_detach_waits_for_parked_pods_to_be_gone():
+    record, one = a_record(phase=Phase.CUT), PodRef("default", "db-n3", "u3", "db")
+    staying, going = (RivalSeen(one),), (RivalSeen(one, terminating=True),)
+    unpark = Act(Effect.UNPARK, pods=(one,))
+    assert next_step(record, seen(PodSeen(present=True, active=True), rivals=staying)).beside == unpark
+    assert next_step(record, seen(rivals=staying)) == unpark
+    assert next_step(record, seen(rivals=going)) == Advance(Phase.DELETE)
+    assert isinstance(next_step(record, seen(rivals=going, kubelet_lives=True)), Wait)
+    assert isinstance(next_step(a_record("manual", phase=Phase.CUT), seen(rivals=going)), Wait)
+    record = a_record(phase=Phase.DETACH)
+    assert isinstance(next_step(record, seen(None, ATTACHED, rivals=going)), Wait)
+    late = seen(None, ATTACHED, rivals=going, level_s=UNPARK_PATIENCE_S)
+    assert next_step(record, late) == Act(Effect.UNPARK_BY_FORCE, pods=(one,))
 
 
 def test_a_parked_pod_whose_disk_is_attached_to_its_node_is_not_taken_by_force() -> None:
