@@ -124,6 +124,8 @@ WITNESS = "witness"
 """An action that an agent may have (`Agent.other_actions`), asked of an unpromoted instance. OK: something has come
 from the promoted one since the action began. It says so within a second. One that has lost the promoted one may get
 ready for a failover before it answers, unless its meta has `UNWATCHED`."""
+PARTING = "parting"
+"""In the meta of `WITNESS`: the primary's node is being fenced. The instance may stop receiving; nobody awaits it."""
 UNWATCHED = "unwatched"
 """In the meta of `WITNESS`: no monitor runs that would undo anything, as under a new leader or in maintenance. The
 instance is left as it is, and the answer given as soon as it is known."""

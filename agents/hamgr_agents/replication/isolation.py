@@ -39,6 +39,13 @@ def isolate_master(group: Group, master: int) -> str:
     return f"its commits wait for {' or '.join(map(group.name, replicas))}, which stopped receiving"
 
 
+def part_from_lost_master(group: Group) -> None:
+    """Stop this replica's receiver ahead of the proof. If the master returns, its monitor starts the receiver again."""
+    with writing(group.locate(group.me), group.admit, _TURN_S) as session:
+        if group.record().master in group.lost:  # it may follow a new master by now
+            stop_receiving(session, master_lost=True)
+
+
 def require_unchanged(record: SetRecord, isolation: Isolation) -> None:
     """Raise NotYet if the master may have become able to acknowledge since `isolation` was recorded."""
     if record.isolation != isolation or record.alone:

@@ -13,6 +13,7 @@ from hamgr.executor.sets import (
     ALONE,
     MISCONFIGURED,
     NOTE,
+    PARTING,
     PROMOTED,
     READS,
     SEED,
@@ -34,6 +35,7 @@ from hamgr_agents.replication import drift
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.instance_pod import reports_as
+from hamgr_agents.replication.isolation import part_from_lost_master
 from hamgr_agents.replication.promotion import Refused, SetBack, note_events, promote
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, stop_reconnecting, tend_master, tend_replica
@@ -113,12 +115,15 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
 
         master = next((peer.pod_ip for peer in ctx.peers if peer.role == PROMOTED), "")
         try:
+            if PARTING in ctx.meta:
+                part_from_lost_master(self._group(ctx))
+                return ActionResult(Ocf.NOT_RUNNING, "the master's node is being fenced")
             login = self._locate(ctx, ctx.number or 0, ctx.instance)
             with Session(login) as session:
                 receives = still_receives(session, master, port_of(ctx))
             if not receives and UNWATCHED not in ctx.meta:
                 stop_reconnecting(login, access(ctx).kube.admit)
-        except (pymysql.MySQLError, OSError, Away) as error:
+        except (pymysql.MySQLError, OSError, Away, ValueError) as error:
             return ActionResult(Ocf.ERR_GENERIC, said(error))
         return (
             ActionResult(Ocf.OK) if receives else ActionResult(Ocf.NOT_RUNNING, "it receives nothing from the master")

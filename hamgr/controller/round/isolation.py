@@ -24,11 +24,12 @@ from hamgr.controller.transition.followers import found_in_role
 from hamgr.controller.transition.refusals import Refusals
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import OpResult
-from hamgr.executor.sets import ISOLATE, ISOLATED, PRIMARY, PROMOTED, UNPROMOTED, Peer
+from hamgr.executor.sets import ISOLATE, ISOLATED, PARTING, PRIMARY, PROMOTED, UNPROMOTED, WITNESS, Peer
 from hamgr.fencer.records import Phase
 
 _TIMEOUT_MS = 10_000
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 2.0
+_BEFORE_DELETION = (Phase.INTENT, Phase.CUT, Phase.DELETE)
 _PODS_DELETED = (Phase.DETACH, Phase.RELEASE)
 
 
@@ -48,6 +49,7 @@ class Isolations:
         self._fences = fences
         self._refusals = refusals
         self._attempts: dict[tuple[str, str], _Attempt] = {}  # by primary and fence
+        self._warned: set[tuple[str, str]] = set()  # by replica and fence
 
     def keeps_out(self, node: str) -> bool:
         """Return whether a lost node stays lost until its fence ends. Its return would make the set wait for that."""
@@ -58,19 +60,31 @@ class Isolations:
 
     def advance(self) -> None:
         """Request the proofs that are due, and record those that have come."""
-        wanted = {(primary.instance, fence): (primary, replica) for fence, primary, replica in self._list_candidates()}
+        self._warn_replicas()
+        candidates = self._list_candidates(_PODS_DELETED)
+        wanted = {(primary.instance, fence): (primary, replica) for fence, primary, replica in candidates}
         self._attempts = {key: self._attempts.get(key) or _Attempt() for key in wanted}
         for key, attempt in self._attempts.items():
             self._advance_attempt(attempt, *wanted[key])
         self._retry_refused_promotions()
 
-    def _list_candidates(self) -> Iterator[tuple[str, Peer, Peer]]:
+    def _warn_replicas(self) -> None:
+        """Have replicas stop receiving while the pod is being deleted: that can take a second. It proves nothing.
+
+        Their monitors would do it too, but may be waiting for the dead primary, and a new leader has started none.
+        """
+        due = {(replica.instance, fence): replica for fence, _, replica in self._list_candidates(_BEFORE_DELETION)}
+        for key in sorted(due.keys() - self._warned):
+            self._parts.executor.look(build_query(self._parts, due[key], WITNESS, _TIMEOUT_MS, {PARTING: "true"}))
+        self._warned = set(due)
+
+    def _list_candidates(self, phases: tuple[Phase, ...]) -> Iterator[tuple[str, Peer, Peer]]:
         """Yield the id of the fence, the primary and the replica to ask."""
         parts = self._parts
         fences = {
             record.target.node: record.id
             for record in self._fences.running
-            if record.target.pods is None and record.phase in _PODS_DELETED
+            if record.target.pods is None and record.phase in phases
             if parts.cluster_state.membership(record.target.node) is MembershipState.LOST
         }
         for resource in list_sets_with_action(parts, ISOLATE) if fences else ():

@@ -41,7 +41,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import Op, OpResult
 from hamgr.executor.registry import Registry
-from hamgr.executor.sets import ALONE, PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
+from hamgr.executor.sets import ALONE, ISOLATE, PARTING, PROMOTED, SAVED, SEED, UNPROMOTED, UNWATCHED, WITNESS, Peer
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Outcome, Phase, PodRef, Proof
 from hamgr.planner.admission.promotions import defer_starts
@@ -1000,6 +1000,15 @@ def lose_the_leader_with(world: World, node: str, monkeypatch: pytest.MonkeyPatc
     world.lose(node)
     world.lead()
     return asked
+
+
+def test_a_replica_is_told_once_to_stop_receiving_when_the_fence_begins(witnessed, monkeypatch):
+    monkeypatch.setattr(REGISTRY.get("dummy"), "other_actions", lambda: {WITNESS: None, ISOLATE: None})
+    witnessed.lose(master_of(witnessed).node)
+    rounds(witnessed, 4.8)
+    assert not any(PARTING in op.meta for op in witnessed.executor.looked)
+    rounds(witnessed, 2)
+    assert [op.task for op in witnessed.executor.looked if PARTING in op.meta or op.task == ISOLATE] == [WITNESS]
 
 
 def test_a_new_leader_hears_the_witnesses_before_it_fences(witnessed: World) -> None:

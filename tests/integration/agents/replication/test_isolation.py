@@ -15,7 +15,7 @@ from fixtures.waiting import wait_until
 from hamgr_agents.replication import promotion, tending
 from hamgr_agents.replication.care import Do, Step
 from hamgr_agents.replication.group import NoPod
-from hamgr_agents.replication.isolation import isolate_master
+from hamgr_agents.replication.isolation import isolate_master, part_from_lost_master
 from hamgr_agents.replication.promotion import Refused
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.sql import UNACKNOWLEDGED, Session, locked
@@ -67,6 +67,18 @@ def test_an_isolated_master_acknowledges_nothing_that_its_successor_lacks(databa
         assert old.ids() < new.ids()  # reads there are stale, but show no row that is given up
         old.kill()
     assert writer.acknowledged <= new.ids()
+
+
+def test_parting_from_a_lost_master_is_no_proof_and_ends_when_it_returns(databases):
+    servers = started(databases, 2)
+    part_from_lost_master(servers.group(1))
+    assert servers.look(1).replication.io == "Yes"
+    servers.lost = {0}
+    part_from_lost_master(servers.group(1))
+    assert (servers.look(1).replication.io, servers.record.isolation) == ("No", None)
+    servers.lost = set()
+    servers.settle()
+    wait_until(lambda: servers.look(1).replication.io == "Yes")
 
 
 def test_there_is_no_promotion_unless_each_precondition_holds(databases, monkeypatch):
