@@ -23,7 +23,7 @@ from hamgr.executor.agent import ActionContext
 from hamgr.executor.metadata import Capabilities, Metadata, Parameter
 from hamgr.executor.sets import UNSAFE
 from hamgr.kube.errors import KubeError, Unavailable
-from hamgr.kube.objects import SECRET, Obj, is_terminating, name_of, uid_of
+from hamgr.kube.objects import SECRET, SERVICE, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pods import address_of, grace_of
 from hamgr_agents.audit import TableAudit
 from hamgr_agents.durability import SETTINGS, risks
@@ -49,6 +49,7 @@ from hamgr_agents.sql import (
     said,
     writing,
 )
+from hamgr_agents.tcp_probe import is_routed_by_label, probes_only_port
 from hamgr_agents.timers import Since
 from hamgr_agents.write_probe import IS_PROBING, WriteProbe
 
@@ -227,6 +228,10 @@ class MariaDbAgent(PodAgent):
 
     def goes_by_answer(self, ctx: ActionContext) -> bool:
         return ctx.text("ready_by") == "sql"
+
+    def answer_implies_probe(self, ctx: ActionContext, pod: Obj) -> bool:
+        services = access(ctx).cache.list(SERVICE, ctx.text("namespace"))
+        return probes_only_port(pod, port_of(ctx)) and is_routed_by_label(pod, services)
 
     def takes_writes(self, session: Session) -> bool:
         """Whether a row may be written to the server, which has to answer in any case."""

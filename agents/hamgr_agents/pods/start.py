@@ -74,7 +74,7 @@ from hamgr_agents.scheduling import NotAdmitted, prepare_for_scheduler
 from hamgr_agents.slow_start import INITIALIZATION_LIMIT_S, find_initialization, startup_probe_s
 
 _PROGRESS_CHECK_S = 10.0
-_ASK_AGAIN_S = 0.2  # an application that is starting
+_ASK_AGAIN_S = 0.1  # an application that is starting
 _LOOK_AT_DISK_S = 3.0  # until the hamgrd beside a pod has said whether its disk is full
 _ON_ITS_WAY = (PodState.STARTING, PodState.UNREADY, PodState.READY)
 _ANY_REVISION = {"resourceVersion": "", "managedFields": None}  # what a report of the status changes besides
@@ -332,6 +332,11 @@ class PodStart(PodBase):
         del ctx
         return False
 
+    def answer_implies_probe(self, ctx: ActionContext, pod: Obj) -> bool:
+        """Return whether waiting for this pod's probe after the application's answer would only delay clients."""
+        del ctx, pod
+        return False
+
     def _report_slow_start(self, ctx: ActionContext, pod: Obj) -> None:
         """Ask for more time while a running pod is initializing its data, or is within its startupProbe."""
         now = ctx.clock()
@@ -349,7 +354,8 @@ class PodStart(PodBase):
     def _progress(self, ctx: ActionContext, pod: Obj, judged: Judgment) -> ActionResult | Due | str:
         if judged.state in (PodState.UNREADY, PodState.READY):  # without a readiness probe it is ready at once
             self._report_slow_start(ctx, pod)
-        if judged.state is PodState.UNREADY and self.goes_by_answer(ctx) and (run := unready_run(pod)):
+        run = unready_run(pod) if judged.state is PodState.UNREADY else ""
+        if run and (self.goes_by_answer(ctx) or self.answer_implies_probe(ctx, pod)):
             if not self.ask(ctx, pod).is_well:  # whatever it has to say is for the probe to judge
                 return Due(judged.why, _ASK_AGAIN_S)
             _annotate(ctx, pod, ANNOTATION_ANSWERED, run)

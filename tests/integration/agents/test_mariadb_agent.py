@@ -32,7 +32,7 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Barred
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.host import DiskView, HostView
-from hamgr.kube.objects import ANNOTATION_ANSWERED, POD, SECRET, uid_of
+from hamgr.kube.objects import ANNOTATION_ANSWERED, POD, SECRET, SERVICE, uid_of
 from hamgr.kube.pods import is_ready
 
 Context = Callable[..., ActionContext]
@@ -205,6 +205,17 @@ def test_its_answer_may_end_a_start_before_its_probe_does(
     assert not is_ready(world.kube.get(POD.path("db-n1", "default")))
     server.freeze()
     assert "does not answer" in agent.perform("monitor", ctx).reason
+
+
+def test_its_answer_stands_for_a_tcp_probe_behind_an_adopted_service(world, context, params, server):
+    world.script.unready.add("db-n1")
+    params["template"]["containers"][0]["readinessProbe"] = {"tcpSocket": {"port": server.port}}
+    with pytest.raises(ActionTimeout):
+        MariaDbAgent().perform("start", context("db", "n1", timeout_s=1.0, **params))
+    spec = {"selector": {"hamgr.io/serves": "yes"}, "publishNotReadyAddresses": True, "ports": [{"port": 3306}]}
+    world.kube.post(SERVICE.collection("default"), {"metadata": {"name": "db"}, "spec": spec})
+    assert MariaDbAgent().perform("start", context("db", "n1", **params)).rc is Ocf.OK
+    assert not is_ready(world.kube.get(POD.path("db-n1", "default")))
 
 
 def test_a_monitor_says_how_a_failover_would_lose_writes(
