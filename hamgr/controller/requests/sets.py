@@ -190,7 +190,7 @@ def _require_in_step(peers: Sequence[Peer], chosen: Peer, otherwise: str) -> Non
     serves = any(peer.role == PROMOTED and not peer.lost for peer in peers)
     if serves and not is_in_step(chosen.instance, chosen.attributes):
         text = f"{chosen.instance} on {chosen.node} is not in sync: {_against(chosen)}. Nothing was changed"
-        raise Refusal(f"{text}: try again when `hamgr status` shows no warning for it; {otherwise}", Exit.ERROR)
+        raise Refusal(f"{text}: try again when `hamgr list instances` shows it in sync; {otherwise}", Exit.ERROR)
 
 
 def _against(peer: Peer) -> str:
