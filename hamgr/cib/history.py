@@ -385,6 +385,12 @@ def may_be_promoted(entry: ResourceHistory) -> bool:
     return may_run(entry) and (was_promoted(entry) or (entry.started is not None and entry.started.may_be_promoted))
 
 
+def has_failed_stop(entry: ResourceHistory) -> bool:
+    """Whether the last operation on record is a stop that failed."""
+    last = max(entry.ops, key=lambda op: op.call_id, default=None)
+    return last is not None and last.operation == "stop" and last.op_status != PENDING and not _says_down(last)
+
+
 def note_role(state: NodeState, result: Result) -> NodeState:
     """Return the node's state with `Started.may_be_promoted` as it is after this result."""
     outcome, started = (result.operation, result.rc), last_start(state, result.resource)

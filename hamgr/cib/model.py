@@ -409,7 +409,7 @@ class Started:
     force_restart: str | None = None  # and its op_force_restart
     place: int = 0  # among the group's members, in the order in which they start
     has_failed: bool = False  # since then, and nothing has repaired that: the operations on record do not always tell
-    may_be_promoted: bool = False  # of a local instance: a failed stop overwrites the records of its role
+    may_be_promoted: bool = False  # a failed stop overwrites the records of its role
 
 
 @dataclass(frozen=True, slots=True)

@@ -145,8 +145,7 @@ class OperationResults:
         is_new_find = action is not None and found(action, executed.rc) and known is None
         if action is not None and (is_new_find or _has_reloaded(action, executed) or self._is_unsure(action, executed)):
             self._actions.note_started(action)
-        if is_local(executed.agent):
-            self._cluster_state.update(node, lambda state: history.note_role(state, recorded))
+        self._cluster_state.update(node, lambda state: history.note_role(state, recorded))
         self._take_attributes(result)
         if result.op.task in ("promote", "demote"):
             self._refusals.end(result.op.name)

@@ -1,4 +1,4 @@
-"""Promotes no local instance beside a primary that could be neither demoted nor stopped.
+"""Promotes no instance beside a primary that could be neither demoted nor stopped.
 
 Like Pacemaker's, the scheduler takes a failed demotion for a demotion, and relies on the stop or the fence after it.
 Where a failed stop only blocks the instance, nothing has ended its role.
@@ -16,7 +16,7 @@ from hamgr.planner.draft import Draft
 
 def forbid_promotion_beside_stuck_primary(draft: Draft) -> None:
     plan = draft.plan
-    names = {base_of(name) for name, primitive in draft.configured.primitives.items() if is_local(primitive.agent)}
+    names = set(draft.configured.clones)
     # A forbidden promotion can move the role of a colocated clone, so each new answer is checked again.
     while name := next((each for each in sorted(names) if _has_too_many_primaries(draft, each)), None):
         names.remove(name)
@@ -27,8 +27,6 @@ def forbid_promotion_beside_stuck_primary(draft: Draft) -> None:
 
 
 def _has_too_many_primaries(draft: Draft, primitive: str) -> bool:
-    if primitive not in draft.configured.clones:
-        return False
     actions = draft.plan.transition.actions
     promoted = {(a.entry, a.node) for a in actions if a.task == "promote" and base_of(a.resource) == primitive}
     if not promoted or not (staying := _find_staying(draft, primitive)):
@@ -46,5 +44,6 @@ def _find_staying(draft: Draft, primitive: str) -> set[tuple[str, str]]:
         for state in draft.plan.records.member_states
         for entry in state.resources
         if state.name not in fenced and base_of(entry.id) == primitive and history.may_be_promoted(entry)
+        if is_local(entry.agent) or history.has_failed_stop(entry)  # `primary` has the other rules for sets of pods
     }
     return possible - {(action.entry, action.node) for action in actions if action.task in ("demote", "stop")}

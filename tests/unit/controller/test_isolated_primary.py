@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import yaml
 from fixtures.leader_world import ModelExecutor, World
 
 from hamgr.cib import history
@@ -161,3 +162,15 @@ def test_the_disk_of_a_removed_set_is_not_stopped_while_its_server_is_being_demo
     assert not world.ops("stop", primary.replace("mariadb", "disk"))
     world.settle()
     assert not world.truth
+
+
+@pytest.mark.parametrize(("failing", "is_replaced"), [(("demote", "stop"), False), (("demote",), True)])
+def test_without_fencing_a_failed_primary_is_replaced_only_once_its_role_has_ended(failing, is_replaced):
+    world = SetWorld.at_rest(yaml.safe_dump(yaml.safe_load(PAIR) | {"options": {"stonith-enabled": False}}))
+    ((old, node),) = world.promoted
+    world.report(next(op for op in world.executor.monitors.values() if op.name == old), Ocf.FAILED_PROMOTED)
+    for _ in range(30):
+        world.advance()
+        for op in list(world.executor.in_flight):
+            world.end(op, 1 if op.name == old and op.task in failing else None)
+    assert bool(world.promoted - {(old, node)}) == is_replaced
