@@ -327,7 +327,7 @@ class Controller:
         if (giving_way and self._hears_another()) or self._stands_back(vacant):
             return
         self._campaigned_at = self._deps.clock()
-        if vacant and self._are_freer(others := self._others()) and not self._misses_one_of(others):
+        if vacant and self._are_others_fitter():
             return  # until it is due again: they are faster then
         token = self._leadership.campaign()
         if token is None:
@@ -353,6 +353,13 @@ class Controller:
                 self._leadership.resign()
                 raise
             self._deps.on_leading(token)
+
+    def _are_others_fitter(self) -> bool:
+        """Whether other daemons should have the first try at a vacancy."""
+        if self._takeover is not None and self._takeover.is_bystander():
+            return True
+        others = self._others()
+        return self._are_freer(others) and not self._misses_one_of(others)
 
     def _stands_back(self, vacant: bool) -> bool:
         """Whether we are blind and another daemon is not. To find that out costs a read of all members."""

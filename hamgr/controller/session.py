@@ -199,7 +199,7 @@ class LeaderSession:
     def begin(self) -> None:
         """Take over what is configured and was asked for, then watch what others write. Raises StoreError."""
         node, snapshots = self._leadership.node, self._past.snapshots
-        how = ": the previous leader fell silent and was deposed" if self._leadership.overlaps_predecessor() else ""
+        how = " after a silent leader was deposed" if self._leadership.overlaps_predecessor() else ""
         self._parts.recorder.emit("leader", f"{node} leads{how}", node=node)
         self._tell_unusable_keys()
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)

@@ -10,7 +10,7 @@ from hamgr.controller.nodes.lookout import Lookout
 from hamgr.fencer.history import FENCES, records_of
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import FenceRecord, Outcome
-from hamgr.store.leadership import LEADER, WRITES, Leadership, name_holder
+from hamgr.store.leadership import DEPOSED, LEADER, WRITES, Leadership, name_holder
 from hamgr.store.membership import MEMBERS, MemberInfo, is_renewed, members_of
 from hamgr.store.store import Store
 
@@ -24,7 +24,8 @@ def explain_wait(leader: str, members: Mapping[str, MemberInfo], fences: Iterabl
     if unfit := sorted(node for node, member in members.items() if not member.early_takeover):
         return f"hamgrd on {', '.join(unfit)} is older, or has an agent without the capability confirms_leadership"
     for fence in fences:
-        if fence.outcome is Outcome.PENDING and any(LEVELS[each.level].switches_off for each in fence.levels):
+        reached = fence.levels[: fence.level_index + 1]
+        if fence.outcome is Outcome.PENDING and any(LEVELS[each.level].switches_off for each in reached):
             return f"a fence device may be switching node {fence.target.node}"
     return ""
 
@@ -57,6 +58,10 @@ class Takeover:
                 log.warning("takeover_awaits_expiry", leader=node, why=why)
             return False
         return self._leadership.depose(leader, read[WRITES].mod_revision(WRITES))
+
+    def is_bystander(self) -> bool:
+        """Whether others have deposed a leader whose silence this daemon cannot judge yet, as in a large cluster."""
+        return not self._lookout.list_silent() and self._store.get(DEPOSED) is not None
 
     def _is_gone(self, node: str, lease: int) -> bool:
         is_lost = self._lookout.is_lost(node)

@@ -19,6 +19,7 @@ from hamgr.heartbeat.notice import ASK_FOR_S, Notice
 from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import internal_address
 from hamgr.kube.objects import NODE
+from hamgr.local.protocol import PRESENT
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
 from hamgr.store.leadership import LEADER
@@ -29,6 +30,7 @@ PORT = 9434
 KEY = "heartbeat-key"
 _LEAST_KEY_BYTES = 16  # a shorter one can be guessed
 _PROBE_ETCD_UNTIL_S = 4.0  # of a peer's silence; this covers an election in etcd
+_ANSWER_S = 1.0
 _LOOK_AGAIN_S = 60.0
 _LOOK_AT_KEY_S = 5.0
 _LOOK_AT_LEADER_S = 0.5
@@ -105,7 +107,7 @@ class Heartbeats:
         self.notice = Notice(
             self.hearing,
             lambda address: ask(address, self._key, self.hearing, ASK_FOR_S),
-            lambda node: renews(store, node),
+            lambda node: renews(store, node) or is_executor_renewing(store, node),
             on_suspect=on_suspect,
             on_evidence=on_evidence,
             silence_s=silence_s,
@@ -159,6 +161,16 @@ class Heartbeats:
         with suppress(StoreError):  # reports then go to the last known leader
             entry = self._store.get(LEADER)
             self._leader = str(entry.value.get("node")) if entry is not None and isinstance(entry.value, dict) else ""
+
+
+def is_executor_renewing(store: Store, node: str) -> bool:
+    """Whether the node's executor renewed its lease in the last second. Like a kubelet's answer, that shows a live host
+    whose hamgrd stalls. Raises StoreError."""
+    entry = store.get(PRESENT + node, budget_s=_ANSWER_S)
+    if entry is None or not entry.lease:
+        return False
+    granted_s, left_s = store.lease_left_s(entry.lease, _ANSWER_S)
+    return left_s >= max(granted_s - 1, 0)
 
 
 def _shared_key(store: Store) -> bytes:

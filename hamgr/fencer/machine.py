@@ -197,7 +197,7 @@ def _cut(record: FenceRecord, seen: Seen) -> Step:
 
 
 def list_leaving_rivals(seen: Seen) -> tuple[PodRef, ...]:
-    """Return the parked pods that were sent away, and must be gone before a disk is released."""
+    """Return the parked pods that were sent away, and must be gone before the fence detaches a disk."""
     return tuple(rival.pod for rival in seen.rivals if rival.terminating and not rival.attached)
 
 

@@ -141,6 +141,10 @@ class Notice:
         at = self._hearing.lived_at(node)
         return None if at is None else self._clock() - at
 
+    def measure_silence_s(self, node: str) -> float:
+        """Return for how long this member, or a distant member's peers, have listened in vain."""
+        return self._hearing.silent_s(node) or 0.0
+
     def was_never_heard(self, node: str) -> bool:
         """Whether a member owes this one heartbeats, and none has arrived."""
         return not self._hearing.is_distant(node) and self._hearing.lived_at(node) is None

@@ -91,12 +91,12 @@ class Endpoint(etcd3.Endpoint):  # type: ignore[misc]
         self.netloc = address.netloc  # the library's key for a member; a remembered address may be another's by now
         self.forgive()
         self.idle: list[Any] = []  # clients that no call uses
-        self.rank = (0, random.random())
+        self.rank: tuple[float, ...] = (0, random.random())
         """The highest is asked first: the latest answer, then untried members, then the oldest failure."""
 
     def note_answer(self, sent: float) -> None:
         """Prefer this member: a quorum has answered a request that was sent to it at that time."""
-        self.rank = max(self.rank, (1, sent))
+        self.rank = max(self.rank, (1, sent, -time.monotonic()))  # of one probe, the first answer wins
         self.forgive()
 
     def fail(self) -> None:

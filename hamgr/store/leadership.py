@@ -252,7 +252,7 @@ class Leadership:
             leader = self._store.get(LEADER, budget_s=budget_s)
         except LeaseLost:
             self._step_down()
-            raise Deposed(f"the leader lease of {self.node} has expired") from None
+            raise Deposed(f"the leader lease of {self.node} has expired or was revoked") from None
         except StoreError:
             return self.valid()
         if leader is None or not self._is_ours(leader, token):

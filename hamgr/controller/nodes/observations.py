@@ -203,8 +203,8 @@ class NodeObservations:
 
     def measure_silence_s(self, node: str) -> float:
         """Return for how long the node has been silent, or 0 without heartbeats: leases alone overestimate it."""
-        has_heartbeats = self._notice is not None and self._notice.lived_s_ago(node) is not None
-        return sign[0] if has_heartbeats and (sign := self.last_sign(node)) else 0.0
+        silence_s = 0.0 if self._notice is None else self._notice.measure_silence_s(node)
+        return min(silence_s, sign[0]) if (sign := self.last_sign(node)) else silence_s
 
     def is_heard(self, node: str) -> bool:
         """Whether the node is a member, and its heartbeats come."""

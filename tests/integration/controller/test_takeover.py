@@ -11,10 +11,13 @@ from fixtures.waiting import wait_until
 
 from hamgr.clock import boottime
 from hamgr.controller.takeover import Takeover
+from hamgr.daemon.heartbeats import is_executor_renewing
+from hamgr.execd.presence import PresenceKeeper
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import NotOurs, Outcome, Target, new_record
 from hamgr.fencer.topology import LevelConfig
+from hamgr.local.protocol import Presence
 from hamgr.store import Deposed, Leadership, Leased, Store, StoreConfig
 from hamgr.store.membership import MemberInfo
 
@@ -48,9 +51,9 @@ class Daemons:
         new = Leadership(self.store, node, ttl_s=NEVER_S, clock=lambda: boottime() + self.ahead_s)
         return new if Takeover(self.store, new, lookout).vacate_leadership() and new.campaign() else None
 
-    def record_fence(self, *levels, outcome=Outcome.PENDING):
+    def record_fence(self, *levels, **fields):
         record = new_record(Target("n3"), reason("node-alive", node="n3"), "n1", tuple(map(LevelConfig, levels)))
-        EtcdRecords(self.store, self.old).save(replace(record, outcome=outcome))
+        EtcdRecords(self.store, self.old).save(replace(record, **fields))
 
 
 @pytest.fixture
@@ -129,7 +132,7 @@ def test_a_slow_candidate_does_not_depose_the_winner(daemons):
     ("levels", "outcome", "waits"),
     [
         (["node"], Outcome.PENDING, True),
-        (["volume", "node"], Outcome.PENDING, True),
+        (["volume", "node"], Outcome.PENDING, False),
         (["node"], Outcome.FAILED, False),
         (["volume", "watchdog"], Outcome.PENDING, False),
     ],
@@ -137,6 +140,25 @@ def test_a_slow_candidate_does_not_depose_the_winner(daemons):
 def test_a_pending_device_fence_waits_for_the_expiry(daemons, levels, outcome, waits):
     daemons.record_fence(*levels, outcome=outcome)
     assert (daemons.take_over() is None, daemons.old.confirmed()) == (waits, waits)
+
+
+def test_a_fence_that_has_moved_on_to_a_device_waits_for_the_expiry(daemons):
+    daemons.record_fence("volume", "node", level_index=1)
+    assert not daemons.take_over()
+
+
+def test_only_a_daemon_that_missed_no_heartbeats_lets_others_succeed_a_deposed_leader(daemons):
+    near, far = (Takeover(daemons.store, None, view) for view in (LOST, SimpleNamespace(list_silent=set)))
+    assert not far.is_bystander()
+    daemons.take_over()
+    assert (near.is_bystander(), far.is_bystander()) == (False, True)
+
+
+def test_an_executor_speaks_for_its_host_only_while_it_renews(daemons):
+    store, keeper = daemons.store, PresenceKeeper(daemons.store, "n1", NEVER_S)
+    assert not is_executor_renewing(store, "n1")
+    wait_until(lambda: keeper.renew(Presence("boot")) or is_executor_renewing(store, "n1"))
+    wait_until(lambda: not is_executor_renewing(store, "n1"))
 
 
 def test_a_fence_record_of_a_later_release_waits_for_the_expiry(daemons):

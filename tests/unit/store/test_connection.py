@@ -43,3 +43,11 @@ def test_a_closed_connection_says_so() -> None:
     connection.close()
     with pytest.raises(StoreUnavailable, match="connection to etcd is closed"):
         connection.call(lambda client: client.get("x"))
+
+
+def test_calls_go_to_the_member_that_answered_a_probe_first():
+    connection = Connection(StoreConfig(tuple(f"http://127.0.0.1:{port}" for port in (1, 2, 3))))
+    for index in (1, 0, 2):
+        connection._endpoints[index].note_answer(5.0)
+    assert connection.choose_member() == 1
+    connection.close()
