@@ -94,7 +94,8 @@ SQL_PARAMETERS = (
 _READY_BY = Parameter(
     "ready_by",
     "How hamgr decides that startup has finished. sql: at the server's first answer, without waiting for the next "
-    "readiness probe of any container. Clients connect sooner only through a Service without a selector.",
+    "readiness probe of any container. Clients connect sooner only through a Service without a selector, or with "
+    "publishNotReadyAddresses.",
     type="select",
     default="probe",
     choices=("probe", "sql"),
