@@ -27,7 +27,6 @@ from hamgr.store.eventlog import EVENTS
 PATIENCE_S = 240.0
 _POLL_S = 0.5
 _RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"}
-_BASELINE_HOST = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]}
 
 T = TypeVar("T")
 
@@ -39,10 +38,7 @@ def make_deployment(system: str) -> list[Obj]:
     pod = deployment["spec"]["template"]["spec"]
     if system == "protected":
         deployment["metadata"]["labels"] = {"hamgr.io/protect": "true"}
-    if system in ("taint", "plain"):  # they share a crash
-        preferred = [{"weight": 100, "preference": _BASELINE_HOST}]
-        pod["affinity"] = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
-    if system == "plain":
+    if system == "plain":  # it shares a crash with the tainted one
         pod["tolerations"] = [{"key": OUT_OF_SERVICE, "operator": "Exists"}]
     deployment["spec"]["replicas"] = int(system == "adopted")
     return [claim, deployment, service]
@@ -107,7 +103,9 @@ class CloudCluster(DemoCluster):
         return list(map(Event.from_value, self.etcd.read(self.survivor, EVENTS)))
 
     def run_only(self, systems: set[str]) -> None:
-        """Start these systems and stop the others."""
+        """Start these systems on one host, and stop the others."""
+        closed = set(self.sandbox.node_names) - {self.survivor} if len(systems) > 1 else set()
+        self._set_cordons(closed, present=True)
         for system in sorted(self.running ^ systems):
             if system in _RESOURCES:
                 run_plugin(self.sandbox, "enable" if system in systems else "disable", _RESOURCES[system])
@@ -116,6 +114,13 @@ class CloudCluster(DemoCluster):
                     "patch", DEPLOYMENT.path(system, "default"), {"spec": {"replicas": int(system in systems)}}
                 )
         self.running = systems
+        if closed:
+            wait_for(lambda: all(map(self.find_host, systems)), f"{' and '.join(sorted(systems))} to start")
+            self._set_cordons(closed, present=False)
+
+    def _set_cordons(self, nodes: set[str], *, present: bool) -> None:
+        for node in nodes:
+            self.request("patch", NODE.path(node), {"spec": {"unschedulable": present}})
 
     def find_host(self, system: str) -> str:
         pods = self.pods(REPLICATED.selector if system == "pair" else f"app={system}")
