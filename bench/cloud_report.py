@@ -99,7 +99,9 @@ def list_report_lines(runs: Sequence[Run]) -> Iterator[str]:
 def draw_chart(runs: Sequence[Run]) -> str:
     """Return an SVG with a bar for each cell of the table."""
     scale, y = _BARS / max(run.outage_s for run in runs), _ROW
-    parts = [f'<text x="10" y="{y}" font-size="15">Time without writes after a host crash: median (range)</text>']
+    is_repeated = any(len(own) > 1 for _, _, by_system in _group(runs) for own in by_system.values())
+    title = f"Time without writes after a host crash{': median (range)' if is_repeated else ''}"
+    parts = [f'<text x="10" y="{y}" font-size="15">{title}</text>']
     for storage, case, by_system in _group(runs):
         y += _ROW + 10
         heading = f"Detach and attach {STORAGE_S[storage]:g} s each, {CASES[case].title} on the host"
