@@ -103,8 +103,8 @@ class CloudCluster(DemoCluster):
         return list(map(Event.from_value, self.etcd.read(self.survivor, EVENTS)))
 
     def run_only(self, systems: set[str]) -> None:
-        """Start these systems on one host, and stop the others."""
-        closed = set(self.sandbox.node_names) - {self.survivor} if len(systems) > 1 else set()
+        """Start these systems and stop the others. The baselines start on one host, because they share a crash."""
+        closed = set(self.sandbox.node_names) - {self.survivor} if systems >= {"taint", "plain"} else set()
         self._set_cordons(closed, present=True)
         for system in sorted(self.running ^ systems):
             if system in _RESOURCES:
