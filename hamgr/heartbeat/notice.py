@@ -89,7 +89,7 @@ class Notice:
 
     def suspects(self, node: str) -> bool:
         """Whether a member was heard and is not any more."""
-        return (self._hearing.silent_s(node) or 0.0) >= SUSPECT_S
+        return self.measure_silence_s(node) >= SUSPECT_S
 
     def hears(self, node: str) -> bool:
         """Whether a member's heartbeats come."""
@@ -98,7 +98,7 @@ class Notice:
     def answers(self, node: str) -> bool:
         """Whether a member's hamgrd may answer if it is asked something: False when it was heard, is not any more, and
         has met a question of just now with silence."""
-        silent_s = self._hearing.silent_s(node) or 0.0
+        silent_s = self.measure_silence_s(node)
         return silent_s < SUSPECT_S or not self._is_unanswered(node, silent_s)
 
     def lost(self, node: str, others: Collection[str], *, kubelet_silent: bool) -> bool:
