@@ -166,7 +166,9 @@ def main() -> int:
     parser.add_argument("--dir", type=Path, default=Path("build/cloud"))
     parser.add_argument("--chart", type=Path, default=Path("docs/failover.svg"))
     parser.add_argument("--report", action="store_true", help="only report the saved runs")
+    parser.add_argument("--jobs", type=int, help="ignored: the systems take turns in one cluster")
     options = parser.parse_args()
+    options.systems = ["adopted" if each == "single" else each for each in options.systems]  # its name in 0.2
     if unknown := set(options.systems) - SYSTEMS.keys():
         parser.error(f"unknown system {unknown.pop()!r}: choose from {', '.join(SYSTEMS)}")
     if options.runs < 1:
