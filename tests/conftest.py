@@ -11,6 +11,9 @@ _OF_A_CLUSTER = ("HAMGR_CONFIG", "HAMGR_CLUSTER", "HAMGR_ETCD_ENDPOINTS", "HAMGR
 for _name in [name for name in os.environ if name.startswith(_OF_A_CLUSTER)]:
     del os.environ[_name]
 
+# Trust no public authority: aiohttp would parse them all at each import, and pymysql for each connection.
+os.environ["SSL_CERT_FILE"] = os.devnull
+
 # A busy machine is no fault: hypothesis would fail a test for the time that one example takes.
 settings.register_profile("hamgr", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("hamgr")

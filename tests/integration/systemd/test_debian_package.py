@@ -30,7 +30,8 @@ def package() -> Path:
         pytest.skip("no debhelper or dh-virtualenv: make setup-tests")
     if sys.version_info[:2] != (3, 11):
         pytest.skip("the package is for Debian 12's Python 3.11")
-    done = subprocess.run([CHECKOUT / "tools/deb", sys.executable], capture_output=True, text=True, check=False)
+    build = ["env", "--unset=SSL_CERT_FILE", CHECKOUT / "tools/deb", sys.executable]  # pip needs public authorities
+    done = subprocess.run(build, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return Path(done.stdout.strip().splitlines()[-1])
 
