@@ -125,6 +125,8 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     ]
     if about:
         return about
+    if doc.transition is not None:
+        return ["a transition is under way: run `hamgr wait`, then `hamgr status`"]
     if doc.found:
         return ["nothing for this incident; `hamgr status` has other warnings"]
     return ["nothing: all enabled resources are running and can fail over"]

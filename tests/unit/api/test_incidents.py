@@ -9,7 +9,7 @@ import pytest
 
 from hamgr.api.events import Event
 from hamgr.api.incidents import incidents, text_of
-from hamgr.api.status import FenceStatus, FenceStep, Finding, NodeStatus, StatusDoc
+from hamgr.api.status import FenceStatus, FenceStep, Finding, NodeStatus, StatusDoc, TransitionStatus
 from hamgr.cli.render.incident import (
     answers,
     outage_in_short,
@@ -465,6 +465,7 @@ def test_what_is_next_is_about_this_one():
     assert what_next(one, StatusDoc("s", findings=(other, here))) == ["bring n1 back"]
     assert what_next(one, StatusDoc("s", findings=(other,)))[0].startswith("nothing for this incident")
     assert what_next(one, StatusDoc("s"))[0].startswith("nothing: all")
+    assert "hamgr wait" in what_next(one, StatusDoc("s", transition=TransitionStatus(7)))[0]
 
 
 def test_the_page_stands_alone_and_lets_no_text_become_markup():
