@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -25,11 +25,11 @@ spec:
       labels:
         app.kubernetes.io/name: hamgr
         app.kubernetes.io/instance: hamgr
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: bf98f2cd74d5a0aae1ca6b14e9206fbeb2f9a909d5ce3def2d12782ea8670378
+        checksum/settings: 95f9f3f832d22eda7c26746b465e455412661cfcb5b8bfb4ae3852ef8cbf9649
     spec:
       serviceAccountName: hamgrd
       priorityClassName: system-node-critical
@@ -58,7 +58,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "hamgr:0.2.0"
+          image: "hamgr:0.3.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: HAMGR_NODE
@@ -120,7 +120,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   scopeSelector:
@@ -349,7 +349,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
 data:
   hamgrd.yaml: |
