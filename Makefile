@@ -10,7 +10,7 @@ unexport PYTHONDONTWRITEBYTECODE
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
-# make test and make test-pythons run these too; make unit leaves them out.
+# make test runs these too; make unit leaves them out.
 SIMULATIONS = tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
   $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
@@ -52,15 +52,15 @@ test-long: setup-local-examples ## the tests that make test leaves out: the Debi
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup-servers
 	failed=0; \
-	$(SIDE_BY_SIDE) -n 3 -m long $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m long $(PYTEST_ARGS) || failed=$$?; \
 	$(MAKE) test-pythons || failed=$$?; \
 	exit $$failed
 
 .PHONY: test-pythons lint-workflows dist
-test-pythons: ## all unit tests on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge
+test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge (SIMULATIONS=: with the simulations)
 	@failed=0; for version in $(or $(PYTHONS),3.12 3.13 3.14); do \
 	  python=$$(tools/conda-program python$$version python=$$version) && \
-	  $(MAKE) unit SIMULATIONS= PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
+	  $(MAKE) unit PYTHON="$$python" VENV=build/python$$version || failed=$$?; \
 	done; exit $$failed
 
 lint-workflows: ## check the GitHub Actions workflows with actionlint
