@@ -22,7 +22,7 @@ from hamgr.kube.objects import NODE
 from hamgr.local.protocol import PRESENT
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
-from hamgr.store.leadership import LEADER
+from hamgr.store.leadership import LEADER, name_holder
 from hamgr.store.membership import MEMBERS, MemberInfo, members_of, renews
 from hamgr.store.store import Store
 
@@ -160,7 +160,7 @@ class Heartbeats:
     def _read_leader(self) -> None:
         with suppress(StoreError):  # reports then go to the last known leader
             entry = self._store.get(LEADER)
-            self._leader = str(entry.value.get("node")) if entry is not None and isinstance(entry.value, dict) else ""
+            self._leader = "" if entry is None else name_holder(entry)
 
 
 def is_executor_renewing(store: Store, node: str) -> bool:
