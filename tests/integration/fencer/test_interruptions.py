@@ -96,6 +96,7 @@ def stage(world: World, kubelet: Kubelet, tmp_path: Path) -> DemoCluster:
 
 
 @pytest.mark.parametrize("name", long_but(SCENARIOS, "volume", "node", "volume, protected"))
+@pytest.mark.timeout(400)
 def test_death_at_every_point_of_a_level(stage: DemoCluster, name: str, record_property: Any) -> None:
     _, points = stage.life(SCENARIOS[name], [])
     for at in range(1, points + 1):
