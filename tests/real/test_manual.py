@@ -30,7 +30,7 @@ def run_block(cluster, page, number):
     print(block, done.stdout, done.stderr, sep="")
     assert done.returncode == 0
     if SHOULD_WRITE:
-        write_output(page, {block: done.stdout})
+        write_output(page, {block: done.stdout.replace(f"{home}/", "")})
     return done.stdout
 
 
