@@ -58,7 +58,7 @@ def test_a_stateful_sets_first_pod_with_a_claim_that_waits_for_it(live):
     lend(live)
     assert claim(live)["status"]["phase"] == "Pending"
     live.apply(CLUSTER.replace("\nconstraints:", WEB + "constraints:") + NEARBY)
-    live.wait(lambda: live.resource("web").role == "Started")
+    live.wait(lambda: live.has_started("web"))
     (node,) = live.resource("web").nodes
     other = {"n1": "n2", "n2": "n1"}[node]  # the only other one in zone a
     pod = live.request("get", f"{_CORE}/pods/web-{node}")
@@ -74,7 +74,7 @@ def test_a_stateful_sets_first_pod_with_a_claim_that_waits_for_it(live):
 
     live.wait(lambda: live.resource("web").note == f"parked on {other}")
     live.sandbox.crash(node)
-    live.wait(lambda: live.resource("web").nodes == (other,) and live.resource("web").role == "Started")
+    live.wait(lambda: live.resource("web").nodes == (other,) and live.has_started("web"))
     live.sandbox.start(node)
     why = f"PersistentVolume {name} is for nodes with {ZONE}=a"
     assert f"prevents webdisk from running on n3 ({why})" in live.hamgr("status").stdout

@@ -134,7 +134,7 @@ def test_a_missing_secret_is_waited_for_then_a_full_node_is_passed_over_and_othe
         assert "needy" not in {failed.resource for failed in live.status().failed}
         live.request("post", "/api/v1/namespaces/default/secrets", SECRET)
         live.wait(lambda: live.resource("needy").nodes not in ((), ("n3",)))
-        live.wait(lambda: live.resource("needy").role == "Started" and live.status().transition is None)
+        live.wait(lambda: live.has_started("needy") and live.status().transition is None)
         live.wait(lambda: not any(warning.startswith("needy waits") for warning in live.status().warnings))
         assert live.resource("needy").nodes[0] != "n3"
         assert "needy" not in {failed.resource for failed in live.status().failed}

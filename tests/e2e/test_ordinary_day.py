@@ -101,7 +101,7 @@ def test_renamed_and_back(live):
     fences = len(live.fences())
     renamed = CLUSTER.replace("id: kv\n", "id: kv-two\n").replace("resource: kv}", "resource: kv-two}")
     live.apply(renamed.replace("id: disk,", "id: volume,"))
-    live.wait(lambda: live.resource("kv-two").role == "Started" and live.agrees())
+    live.wait(lambda: live.has_started("kv-two") and live.agrees())
     assert stays(live.agrees), live.differences()
     live.apply()
     with live.writing("renamed"):

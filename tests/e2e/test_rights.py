@@ -95,7 +95,7 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
             "\nconstraints:", EVERYTHING + "constraints:"
         )
     )
-    live.wait(lambda: all(live.resource(name).role == "Started" for name in ("borrowed", "stateful", "door", "hatch")))
+    live.wait(lambda: all(live.has_started(name) for name in ("borrowed", "stateful", "door", "hatch")))
     live.await_whole()
 
     assert "disruption budgets" in live.hamgr("doctor").stdout

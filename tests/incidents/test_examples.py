@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.ma
 
 
 def _all_started(status: StatusDoc) -> bool:
-    return all(leaf.role == "Started" for leaf in status.leaves())
+    return all(leaf.role == "Started" and not leaf.pending for leaf in status.leaves())
 
 
 @pytest.fixture(scope="module")
