@@ -46,7 +46,7 @@ def read_published(config: KubeConfig, namespace: str, cluster: str) -> Store:
 def _find(kube: Kube, namespace: str, cluster: str) -> dict[str, Any]:
     nothing = (
         f"no leader has published anything {f'of cluster {cluster} ' if cluster else ''}in namespace {namespace}: "
-        "check that hamgrd is ready and has the rights of config/rbac.yaml, or set --hamgr-namespace"
+        "check that hamgrd is installed, is ready and has the rights of config/rbac.yaml, or set --hamgr-namespace"
     )
     if cluster:
         try:
