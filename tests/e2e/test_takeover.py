@@ -1,12 +1,10 @@
 """The leader fails together with the database's node, and is deposed before its lease expires."""
 
-from contextlib import suppress
-
 import pytest
+from fixtures.leader_leases import wait_before_expiry
 from fixtures.long import long_but
 
 from hamgr.fencer.records import Outcome
-from hamgr.store.errors import LeaseLost
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(200)]
 
@@ -25,27 +23,13 @@ def list_elections(live):
     return [event for event in live.events() if event.code == "leader"]
 
 
-def await_successor(live, leader, leases):
-    """Keep the leases from expiring meanwhile, so that only deposing ends the term, however busy the machine is."""
-
-    def has_successor():
-        for lease in leases:
-            if live.store.lease_left_s(lease)[1] <= 1:
-                with suppress(LeaseLost):
-                    live.store.keep_alive(lease)
-        return live.leader() not in ("", leader)
-
-    live.wait(has_successor)
-
-
 @pytest.mark.parametrize("fault", long_but(list(REPAIRS), "partition"))
 def test_a_successor_deposes_the_leader_and_fences_its_node(live, fault):
     fences = len(live.fences())
     with live.writing(f"takeover-{fault}") as writer:
         host = move_database_to_leader(live)
-        leases = [live.store.get(key).lease for key in ("leader", f"members/{host}")]
         getattr(live.sandbox, fault)(host)
-        await_successor(live, host, leases)
+        wait_before_expiry(live, host, lambda: live.leader() not in ("", host))
         live.wait(lambda: list_elections(live)[-1].node != host)  # it is written after the successor's first status
         assert list_elections(live)[-1].text.endswith("was deposed")
         live.wait(lambda: live.moved_from(host))
@@ -63,7 +47,7 @@ def test_a_leader_that_returns_right_after_it_was_deposed_loses_no_write(live, f
         host = move_database_to_leader(live)
         token = live.store.get("leader").create_revision
         getattr(live.sandbox, fault)(host)
-        live.wait(lambda: live.store.get("deposed"))
+        wait_before_expiry(live, host, lambda: live.store.get("deposed"))
         getattr(live.sandbox, REPAIRS[fault])(host)
         live.wait(lambda: live.status().token > token)
         live.await_whole()

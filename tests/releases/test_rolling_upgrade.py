@@ -3,15 +3,20 @@
 import os
 import signal
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 from fixtures import live_cluster
+from fixtures.leader_leases import wait_before_expiry
 from fixtures.releases import install_release
 
 from hamgr import __version__
+from hamgr.kube.nodes import internal_address
+from hamgr.kube.objects import NODE
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.long, pytest.mark.timeout(600)]
 
+METRICS_PORT = 9433
 # No failover of a resource needs these. They serve `protect`, the copy of the cluster file and the doctor.
 NEW_RIGHTS = {
     ("list", "deployments"),
@@ -26,7 +31,8 @@ def old(request, tmp_path, monkeypatch):
     monkeypatch.setenv("HAMGR_OLD_RELEASE", str(install_release(request.param, tmp_path)))
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
     monkeypatch.setattr(live_cluster, "RIGHTS", tmp_path / "source/config/rbac.yaml")
-    cluster = live_cluster.LiveCluster(tmp_path, hamgrd_module="fixtures.switchable_daemon")
+    settings = {"metrics": {"listen": f"0.0.0.0:{METRICS_PORT}"}}
+    cluster = live_cluster.LiveCluster(tmp_path, hamgrd_module="fixtures.switchable_daemon", hamgrd_settings=settings)
     try:
         yield cluster.up()
     finally:
@@ -38,6 +44,20 @@ def upgrade(cluster, node):
     os.kill(cluster.sandbox.host(node).service("hamgrd"), signal.SIGTERM)
     cluster.wait(lambda: cluster.node(node).version == __version__)
     cluster.await_whole()
+
+
+def has_heard_both_peers(cluster, node):
+    """A daemon that has just started cannot miss a peer yet."""
+    address = internal_address(cluster.request("get", NODE.path(node)))
+    try:
+        with urlopen(f"http://{address}:{METRICS_PORT}/metrics", timeout=10) as answer:
+            return answer.read().count(b"hamgr_heartbeat_silence_seconds{") == 2
+    except OSError:  # it joins before it listens
+        return False
+
+
+def read_logs(cluster, nodes):
+    return "".join(cluster.sandbox.log_file(f"hamgrd@{node}").read_text() for node in nodes)
 
 
 def test_the_database_keeps_running_and_fails_over_afterwards(old):
@@ -69,9 +89,9 @@ def test_new_followers_let_a_crashed_old_leaders_lease_expire(old):
     with old.writing("mixed"):
         for node in followers:
             upgrade(old, node)
+        old.wait(lambda: all(has_heard_both_peers(old, node) for node in followers))
         old.sandbox.crash(leader)
+        wait_before_expiry(old, leader, lambda: "takeover_awaits_expiry" in read_logs(old, followers))
         old.wait(lambda: old.status().leader in followers)
-    logs = "".join(old.sandbox.log_file(f"hamgrd@{node}").read_text() for node in followers)
-    assert "takeover_awaits_expiry" in logs
-    assert "leader_deposed" not in logs
+    assert "leader_deposed" not in read_logs(old, followers)
     assert old.identity() == pod
