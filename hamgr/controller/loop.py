@@ -177,7 +177,7 @@ class Controller:
         if session.idle:
             with suppress(StoreUnavailable):  # a full etcd, say; the next round tries again
                 self._leadership.forget_predecessor()
-        if not session.idle:
+        if not session.may_hand_over:
             self._busy_at = self._deps.clock()
         elif self._deps.clock() > max(self._busy_at + _REST_S, self._stays_until):
             self._busy_at = self._deps.clock()

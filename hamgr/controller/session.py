@@ -285,6 +285,11 @@ class LeaderSession:
         return self._background.stamping.done and decided and not self.fences_under_way
 
     @property
+    def may_hand_over(self) -> bool:
+        """Whether a change of leader would interrupt no action and lose no answer."""
+        return self.idle and not self._requests.is_answering
+
+    @property
     def calm(self) -> bool:
         """Idle, no start waits, and all other nodes are heard: nothing that is urgent is found by the clock alone."""
         others = (node for node in self._parts.cluster.nodes if node != self._leadership.node)

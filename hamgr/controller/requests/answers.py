@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
@@ -66,11 +67,17 @@ class RequestAnswers:
         self._handlers = handlers
         self._submit = submit
         self._followers: list[threading.Thread] = []
+        self._inquiries: list[Future[None]] = []
 
     @property
     def idle(self) -> bool:
         """Whether no request is known to wait."""
         return self._waiting is None and not self._checking and not self._held
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether another thread is working on an answer, which a change of leader would lose."""
+        return any(thread.is_alive() for thread in self._followers) or not all(each.done() for each in self._inquiries)
 
     def note(self, snapshot: Snapshot | None = None) -> None:
         """There are requests, for `advance` to answer. snapshot: as in `RequestQueue.take`."""
@@ -120,7 +127,8 @@ class RequestAnswers:
         elif not self._record():  # who is told that it is done can count on the next leader, too
             raise StoreUnavailable(f"the changes of {request.kind} could not be stored in etcd")
         elif isinstance(answer, Inquiry):
-            self._submit(_inquire, self._queue, request, answer)
+            self._inquiries = [each for each in self._inquiries if not each.done()]
+            self._inquiries.append(self._submit(_inquire, self._queue, request, answer))
         elif (
             self._expedite_status and not (kind := api.KINDS[request.kind]).only_asks and kind not in _ANSWERED_AT_ONCE
         ):

@@ -15,10 +15,12 @@ from fixtures.etcd import EtcdServer
 from fixtures.leader_world import ModelFencer
 from fixtures.waiting import wait_until
 
+from hamgr.api.requests import Switched
 from hamgr.controller import session
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.events import Vacancy
 from hamgr.controller.loop import Controller
+from hamgr.controller.requests.handlers import Following, Inquiry, RequestHandlers
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.status.draft import Draft
 from hamgr.executor.executor import Executor, ExecutorDeps
@@ -30,6 +32,7 @@ from hamgr.kube.objects import ENDPOINT_SLICE, NODE, POD
 from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.services import SERVICE_NAME
 from hamgr.store import Store, StoreConfig, read_events
+from hamgr.store.requests import Requests
 
 pytestmark = pytest.mark.etcd
 
@@ -204,6 +207,29 @@ def test_no_place_is_offered_while_a_host_may_have_crashed(
     running.let_pass(15)
     assert "handing_over" not in [event["code"] for _, event in read_events(store)]
     missed.clear()
+    wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
+
+
+@pytest.mark.parametrize("slow_answer", [Inquiry, Following])
+def test_a_leader_finishes_its_answers_before_it_hands_over(run, store, monkeypatch, slow_answer):
+    """No successor answers a request that its predecessor took, so the command would time out."""
+    taken, may_answer = threading.Event(), threading.Event()
+
+    def answer(*_):
+        taken.set()
+        may_answer.wait(30)
+        return Switched("db:1", "n2", "db:0")
+
+    monkeypatch.setattr("hamgr.controller.loop._REST_S", 0.3)
+    monkeypatch.setattr("hamgr.controller.session.LeaderSession.idle", True)
+    monkeypatch.setattr(RequestHandlers, "carry_out", lambda *_: slow_answer(answer))
+    running, requests = run(cache=CacheWithInstance()), Requests(store)
+    ticket = requests.submit("check-switchover", {"resource": "db"})
+    wait_until(taken.is_set)
+    store.transact(puts={"members/n2": {"node": "n2"}})
+    running.let_pass(15)
+    may_answer.set()
+    assert requests.wait(ticket, 10)["instance"] == "db:1"
     wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
 
 
