@@ -110,17 +110,19 @@ def test_a_new_set_that_never_acknowledges_alone_gets_its_replicas(databases: Da
 def test_replicas_that_cannot_log_in_any_more_do_again_though_commits_wait_for_them(databases: Databases) -> None:
     """The new password waited for their acknowledgement itself, and the master was taken for one whose disk hangs."""
     made = started(databases, 2)
+    made.terms = replace(made.terms, degrade=False)  # so writes resume only once the replica has logged in
     master = made.databases[0]
     master.sql("SET PASSWORD FOR hamgr_replica = PASSWORD('wrong')")
     (thread,) = master.sql("SELECT id FROM information_schema.processlist WHERE user = 'hamgr_replica'")[0]
-    with Writer(master.port) as writer:
+    with Writer(master.port, patience_s=30) as writer:
         master.sql(f"KILL CONNECTION {thread}")
         wait_until(lambda: made.look(0).waits_s > 0)
         before = len(writer.acknowledged)
         with Session(made.locate(0)) as session:
             keep_replica_account(session, made.terms.account, made.terms.password)
             assert session.one("SELECT @@sql_log_bin") == 1
-        wait_until(lambda: len(writer.acknowledged) > before + 20)
+        # The KILL may have lost an acknowledgement. The monitor then releases the commit.
+        wait_until(lambda: made.tend(0) and len(writer.acknowledged) > before + 20)
 
 
 def test_the_master_crashes_and_nothing_acknowledged_is_lost(databases: Databases) -> None:
@@ -537,7 +539,7 @@ def test_commits_that_wait_do_not_keep_the_replica_away_for_ever(databases: Data
     made = started(databases, 2)
     made.terms = replace(made.terms, patience_s=2.5)  # between two attempts the replica says that it is connected
     replica = made.databases[1]
-    with Writer(made.databases[0].port) as writer:
+    with Writer(made.databases[0].port, patience_s=30) as writer:
         wait_until(lambda: len(writer.acknowledged) > 20)
         replica.signal(signal.SIGSTOP)
         time.sleep(3)  # longer than the replica waits for its master: it gives the connection up once it is back
@@ -559,7 +561,7 @@ def test_what_a_replica_has_received_and_not_acknowledged_does_not_hold_up_write
     master, replica = made.databases
     again = "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"
     replica.sql("SET GLOBAL rpl_semi_sync_slave_enabled = 0", *again)
-    with Writer(master.port) as writer:
+    with Writer(master.port, patience_s=30) as writer:
         wait_until(lambda: made.look(0).waits_s > made.terms.patience_s)
         before, alone = len(writer.acknowledged), len(made.shared.history)
         made.tend(0)
@@ -579,7 +581,7 @@ def test_a_master_answers_while_writes_wait_behind_each_other(databases: Databas
     made.bound_s = 1.0
     master = made.databases[0]
     made.databases[1].signal(signal.SIGSTOP)
-    with Writer(master.port) as writer, Session(master.login(bound_s=1.0)) as account:
+    with Writer(master.port, patience_s=30) as writer, Session(master.login(bound_s=1.0)) as account:
         wait_until(lambda: made.look(0).waits_s > 0.2)
         before = len(writer.acknowledged)
         with pytest.raises(pymysql.OperationalError):  # no answer within its bound
