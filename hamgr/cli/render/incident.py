@@ -126,7 +126,7 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     if about:
         return about
     if doc.transition is not None:
-        return ["a transition is under way: run `hamgr wait`, then `hamgr status`"]
+        return ["hamgr is still starting or moving resources: run `hamgr wait`, then `hamgr status`"]
     if doc.found:
         return ["nothing for this incident; `hamgr status` has other warnings"]
     return ["nothing: all enabled resources are running and can fail over"]
