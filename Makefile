@@ -39,6 +39,7 @@ setup-tests:
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --only-binary :all: -r tests/chart/requirements.lock
 
 # Tests mostly wait, so two cores carry four at a time. More are no faster, and fail now and then.
+# Tests of whole sandboxes run apart: their daemons have a high priority, and starve the servers of other tests.
 test: setup-tests lint ## lint, types, layers, tests
 	failed=0; \
 	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
@@ -52,7 +53,8 @@ test-long: setup-local-examples ## the tests that make test leaves out: the Debi
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup-servers
 	failed=0; \
-	$(SIDE_BY_SIDE) -n 4 -m long $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m long --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m long tests/e2e tests/faults $(PYTEST_ARGS) || failed=$$?; \
 	$(MAKE) test-pythons || failed=$$?; \
 	exit $$failed
 
