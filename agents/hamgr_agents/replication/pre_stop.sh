@@ -10,7 +10,8 @@ template_status=$?
 MYSQL_PWD=$(cat "$HAMGR_PASSWORDS/admin" 2>/dev/null; printf .)
 export MYSQL_PWD="${HAMGR_ADMIN_PASSWORD:-${MYSQL_PWD%.}}"
 [ -z "${HAMGR_TRIM:-}" ] || MYSQL_PWD=$(printf %s "$MYSQL_PWD")
-timeout 2 mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER" \
+# Waits out a stalled server, yet leaves the kubelet its 2 s within the 10 s of grace that hamgr gives a hung one.
+timeout 8 mariadb --no-defaults --host="$HAMGR_HOST" --port="$HAMGR_PORT" --user="$HAMGR_USER" \
     --skip-ssl-verify-server-cert --delimiter=// --execute="
 SET SESSION sql_mode = '', SESSION max_statement_time = 0//
 BEGIN NOT ATOMIC

@@ -3,7 +3,7 @@
 import os
 import signal
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
 
@@ -156,6 +156,20 @@ def test_a_shutdown_of_the_isolated_master_acknowledges_no_waiting_commit(databa
         if waited_ms:
             old.process.wait(30)
     assert one.acknowledged | other.acknowledged <= promote_best(servers).ids()
+
+
+def test_the_stop_hook_waits_for_a_primary_that_stalls(databases):
+    """If the hook gave up, SIGTERM would reach a primary whose clients are still connected."""
+    primary = started(databases, 2).databases[0]
+    with Session(primary.login("app", "app")) as client, ThreadPoolExecutor(1) as pool:
+        client.rows("SELECT 1")
+        primary.signal(signal.SIGSTOP)
+        hook = pool.submit(run_pre_stop, primary)
+        wait([hook], timeout=3)
+        primary.signal(signal.SIGCONT)
+        hook.result()
+        with pytest.raises(pymysql.MySQLError):
+            client.rows("SELECT 1")
 
 
 @pytest.mark.long
