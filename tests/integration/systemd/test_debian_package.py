@@ -31,8 +31,11 @@ def package() -> Path:
     if sys.version_info[:2] != (3, 11):
         pytest.skip("the package is for Debian 12's Python 3.11")
     build = ["env", "--unset=SSL_CERT_FILE", CHECKOUT / "tools/deb", sys.executable]  # pip needs public authorities
+    stamp = Path(hamgr._version.__file__)
+    stamped_at = stamp.stat().st_mtime_ns
     done = subprocess.run(build, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
+    assert stamp.stat().st_mtime_ns == stamped_at, "the build changed the version of the checkout that other tests run"
     return Path(done.stdout.strip().splitlines()[-1])
 
 
@@ -54,7 +57,7 @@ def test_it_is_installed_configured_started_and_removed(machine: Container, pack
         return done.stdout
 
     run("dpkg", "--install", f"/package/{package.name}")
-    assert run("hamgr", "--version").split()[-1] == runpy.run_path(hamgr._version.__file__)["VERSION"]
+    assert run("hamgr", "--version").split()[-1] == runpy.run_path(str(CHECKOUT / "setup.py"))["derive_version"]()
     assert "Move a resource" in run("zcat", "/usr/share/man/man1/hamgr-move.1.gz")
     assert "_HAMGR_COMPLETE=bash_complete" in run("cat", "/usr/share/bash-completion/completions/hamgr")
     assert "mariadb" in run("hamgr", "agents")
