@@ -13,6 +13,8 @@ SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 # make test runs these too; make unit leaves them out.
 SIMULATIONS = tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
   $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
+SANDBOX_TESTS = tests/e2e tests/faults
+OTHER_TESTS = $(addprefix --ignore=,$(SANDBOX_TESTS) tests/incidents)
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
 .PHONY: help setup setup-real test-real setup-tests demo test test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
@@ -42,8 +44,8 @@ setup-tests:
 # Tests of whole sandboxes run apart: their daemons have a high priority, and starve the servers of other tests.
 test: setup-tests lint ## lint, types, layers, tests
 	failed=0; \
-	$(SIDE_BY_SIDE) -n 4 -m "not long" --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
-	$(SIDE_BY_SIDE) -n 4 -m "not long" tests/e2e tests/faults $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m "not long" $(OTHER_TESTS) $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m "not long" $(SANDBOX_TESTS) $(PYTEST_ARGS) || failed=$$?; \
 	exit $$failed
 
 test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/real: with the long ones; tests/e2e: all end-to-end tests there)
@@ -53,8 +55,8 @@ test-long: setup-local-examples ## the tests that make test leaves out: the Debi
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup-servers
 	failed=0; \
-	$(SIDE_BY_SIDE) -n 4 -m long --ignore=tests/e2e --ignore=tests/faults --ignore=tests/incidents $(PYTEST_ARGS) || failed=$$?; \
-	$(SIDE_BY_SIDE) -n 4 -m long tests/e2e tests/faults $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m long $(OTHER_TESTS) $(PYTEST_ARGS) || failed=$$?; \
+	$(SIDE_BY_SIDE) -n 4 -m long $(SANDBOX_TESTS) $(PYTEST_ARGS) || failed=$$?; \
 	$(MAKE) test-pythons || failed=$$?; \
 	exit $$failed
 
