@@ -122,8 +122,10 @@ class Sandbox:
                 shutil.rmtree(machine.logs, ignore_errors=True)
             try:
                 self.layout.incomplete.touch()
-                record = bringup.BringUp(self.layout, self._options, report).start(self._prepare_for_nodes)
-                Readiness(self.layout, record).wait(self._ready_timeout_s() if timeout_s is None else timeout_s)
+                record = bringup.BringUp(self.layout, self._options, report).start(
+                    lambda record: self._prepare_for_nodes(record, self._ready_timeout_s(timeout_s))
+                )
+                Readiness(self.layout, record).wait(self._ready_timeout_s(timeout_s))
                 self.layout.incomplete.unlink()
             except (SandboxError, NetworkError, OSError, KeyboardInterrupt) as error:
                 remains.clear(self.layout)
@@ -145,16 +147,19 @@ class Sandbox:
         """True while any machine of this sandbox runs, besides the power switch, which makes no cluster."""
         return any(machine.process() for machine in all_machines(self.layout) if machine.name != self.switch.name)
 
-    def _prepare_for_nodes(self, record: Record) -> None:
-        """Wait for a real control plane: kubelets back off for a long time when their first requests fail."""
+    def _prepare_for_nodes(self, record: Record, timeout_s: float) -> None:
+        """Wait for the control plane. If their first requests fail, hamgrd exits and a real kubelet backs off."""
+        if not record.options.classic:
+            Readiness(self.layout, record).wait_for_control_plane(timeout_s)
         if record.options.real:
-            Readiness(self.layout, record).wait_for_control_plane(_REAL_READY_TIMEOUT_S)
             if record.options.hamgrd:
                 grant_hamgrd_rights(self.layout)
             if record.options.system_pods:
                 install_system_pods(self.layout, record, plane.list_attacher_arguments(self.layout, record))
 
-    def _ready_timeout_s(self) -> float:
+    def _ready_timeout_s(self, requested_s: float | None = None) -> float:
+        if requested_s is not None:
+            return requested_s
         return _REAL_READY_TIMEOUT_S if self.record.options.real else READY_TIMEOUT_S
 
     def add_node(self, name: str | None = None) -> str:

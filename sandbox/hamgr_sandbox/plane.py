@@ -5,6 +5,7 @@ Kept apart from starting them, so that what is started can be read, and tested, 
 
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -58,7 +59,8 @@ def api_service(layout: Layout, address: str, port: int, logs: Path, more: Seque
         f"--journal={layout.control / 'apiserver.journal'}",
         *more,
     ]
-    return _python(API_SERVER, arguments, logs, restart_s=None)
+    # hamgrd exits if the server does not answer at its start. Its restarts would starve a server of lower priority.
+    return replace(_python(API_SERVER, arguments, logs, restart_s=None), nice=_HAMGRD_NICE)
 
 
 def list_attacher_arguments(layout: Layout, record: Record) -> list[str]:

@@ -107,3 +107,8 @@ def test_a_cable_knows_its_cuts(tmp_path: Path) -> None:
     assert proxy.directions_cut(cuts, Peer.API) == {Direction.BOTH}
     cuts.write_text('[["all", "out"]]')
     assert proxy.directions_cut(cuts, Peer.API) == {Direction.OUT}
+
+
+def test_no_program_of_a_node_has_priority_over_the_api_server() -> None:
+    server = plane.api_service(LAYOUT, "198.18.0.1", 6443, Path("/logs"))
+    assert server.nice <= min(service.nice for service in plane.node_services(LAYOUT, RECORD, "n1"))
