@@ -127,8 +127,29 @@ def test_monitors_repeat_on_the_node_and_report_only_changes(node):
     (node.home / "r-.state").unlink()
     wait_until(lambda: monitor.reply and monitor.reply.rc == 7)
     node.ask("stop")
-    assert len(node.changes) <= 2
+    assert node.changes == ["r"]
     assert node.store.get(monitor.key) is None
+
+
+def test_overlapping_requests_for_a_monitor_both_get_its_result(node):
+    requests = [node.send("monitor", interval_ms=600_000) for _ in range(2)]
+    node.deliver()
+    assert requests[1].ended.wait(60)
+    assert [request.reply and request.reply.rc for request in requests] == [7, 7]
+    assert node.list_actions() == ["monitor"]
+
+
+def test_a_repeated_request_runs_the_monitor_again_and_triggers_no_further_run(node):
+    node.ask("monitor", interval_ms=600_000)
+    node.ask("monitor", interval_ms=600_000)
+    assert (node.list_actions(), node.changes) == (["monitor", "monitor"], [])
+
+
+def test_a_monitors_result_is_announced_if_its_sender_has_given_up(node):
+    node.send("monitor", interval_ms=600_000).is_awaited = False
+    node.deliver()
+    wait_until(lambda: node.changes, 60)
+    assert node.changes == ["r"]
 
 
 def test_a_timeout_kills_the_process_group_but_an_exit_does_not(node):

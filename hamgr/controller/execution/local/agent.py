@@ -63,6 +63,7 @@ class LocalAgent(Agent):
         try:
             reply = self._await_reply(sent, ctx)
         finally:
+            sent.is_awaited = False
             if not ctx.interval_ms:
                 sent.is_wanted = False
         if reply.is_unknown:

@@ -27,6 +27,7 @@ class Sent:
     reply: Reply | None = None
     ended: threading.Event = field(default_factory=threading.Event)
     is_wanted: bool = True
+    is_awaited: bool = True  # until the first result arrives, or the sender gives up
 
     @property
     def key(self) -> str:
@@ -37,7 +38,7 @@ class Calls:
     """The calls of one leadership term. They hang on the leader's lease. Thread-safe."""
 
     def __init__(self, store: Store, leadership: Leadership, on_monitor: Callable[[str], None]) -> None:
-        """on_monitor: gets the instance whose recurring monitor has a new result."""
+        """on_monitor: gets the instance whose recurring monitor has a new result that no sender is waiting for."""
         self._store = store
         self._leadership = leadership
         self._on_monitor = on_monitor
@@ -57,11 +58,15 @@ class Calls:
 
         An action is cancelled before the next one of its instance begins. That is checked under the lock, and guarded
         writes keep their order, so a start never reaches etcd after the stop that follows it.
+
+        An equal monitor that has no result yet is returned instead of replaced, because its sender is waiting for it.
         """
         sent = Sent(node, call)
         with self._sending:
             if is_cancelled():
                 raise StoreUnavailable(f"{call.task} of {call.instance} was cancelled")
+            if call.interval_ms and (equal := self.find_monitor(node, call)) and not equal.ended.is_set():
+                return equal
             replaced = [old for old in self._sent.copy().values() if _replaces(sent, old)]
             for old in replaced:
                 old.is_wanted = False
@@ -80,8 +85,9 @@ class Calls:
             return
         sent.reply = reply
         if reply.rc is not None:
+            was_awaited, sent.is_awaited = sent.is_awaited, False
             sent.ended.set()
-            if sent.call.interval_ms:
+            if sent.call.interval_ms and not was_awaited:
                 self._on_monitor(sent.call.instance)
 
     def sweep(self, list_monitors: Callable[[], Collection[tuple[str, str, int, str]]]) -> None:
