@@ -52,6 +52,7 @@ class StartChecks:
         self._checks: dict[str, _Check] = {}
         self._planned: set[str] = set()  # those that the newest plan needs
         self._forced: frozenset[str] = frozenset()
+        self._blocked_since: dict[str, float] = {}  # for each instance in `obstacles`
 
     def add_to(self, activity: Activity) -> Activity:
         return replace(
@@ -71,6 +72,10 @@ class StartChecks:
     def obstacles(self) -> dict[str, str]:
         """For each instance that keeps serving because its planned start or switchover would fail, a sentence."""
         return _describe(self._checks[key] for key in sorted(self._planned))
+
+    def list_newly_blocked(self, since: float) -> tuple[str, ...]:
+        """Return the instances in `obstacles` that were not blocked before that time (monotonic seconds)."""
+        return tuple(name for name, began in self._blocked_since.items() if began >= since)
 
     @property
     def unfinished_starts(self) -> list[str]:
@@ -156,6 +161,7 @@ class StartChecks:
                 check.obstacle, check.running, check.ended = _read_obstacle(check.running), None, now
                 room += 1
         self._parts.transitions.is_checking = any(self._checks[key].obstacle is None for key in self._planned)
+        self._blocked_since = {name: self._blocked_since.get(name, now) for name in self.obstacles}
 
     def _to_op(self, start: GraphAction) -> Op:
         assert start.agent is not None

@@ -527,7 +527,10 @@ class RequestHandlers:
         seeded, last = sets.being_seeded(self._parts), self._waiting.last_order
         new = (*self._waiting.news(), *(name for name in seeded if last == api.Reseed(name)))
         new += self._refusals.news(self._waiting.ordered_at)
-        new += tuple(self._start_checks.obstacles) if last is None else ()  # by a cluster file: requests are refused
+        if last is None:  # a cluster file is in force only once nothing is blocked
+            new += tuple(self._start_checks.obstacles)
+        else:
+            new += self._start_checks.list_newly_blocked(self._waiting.ordered_at)
         waiting = seeded | self._refusals.promotions | self._start_checks.obstacles | waiting
         busy = doing(self._transitions, fenced) or ", ".join(self._start_checks.unfinished_starts)
         return api.Rest(busy, waiting, new, tuple(failed), self._status_lags())

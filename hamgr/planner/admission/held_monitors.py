@@ -46,4 +46,6 @@ def _find_unwatched(draft: Draft) -> set[tuple[str, str]]:
 
 
 def _is_monitored(entry: ResourceHistory) -> bool:
-    return any(op.interval_ms and not op.is_last_failure for op in entry.ops)
+    """A monitor's record outlasts a restart, though the stop has ended the monitor."""
+    monitors = (op for op in entry.ops if op.interval_ms and not op.is_last_failure)
+    return any(not history.was_started_since(entry, monitor) for monitor in monitors)

@@ -259,3 +259,44 @@ def test_primary_is_not_restarted_while_the_restarted_replica_waits():
         day.advance()
     assert [op for op in day.executor.busy() if op.task in ("stop", "demote")] == []
     assert day.masters() == masters
+
+
+def hold_rolling_restart():
+    """Restart a pair. The switchover's check fails once the replica has been restarted."""
+    day = SetDay(file_with("pair"))
+    day.rest()
+    ((primary, _),) = day.masters()
+    day.trace.clear()
+    day.order("restart", resource="a")
+    day.executor.check_switchover = refuse
+    day.rest()
+    (restarted,) = (line for line in day.trace if line.startswith("start db"))
+    assert primary not in restarted
+    return day, primary
+
+
+def test_wait_lasts_while_a_later_step_of_the_request_fails_its_check():
+    day, primary = hold_rolling_restart()
+    for _ in range(12):
+        day.advance(1)
+        assert day.order("rest")["new"] == [primary]
+    del day.executor.check_switchover
+    day.advance(6)
+    day.rest()
+    assert any(line.startswith(f"start {primary}") for line in day.trace)
+    assert day.order("rest")["waiting"] == {}
+
+
+def test_wait_ignores_a_check_that_failed_before_the_request():
+    day, primary = hold_rolling_restart()
+    day.advance(1)
+    day.order("attribute", node="n1", name="rack", value="7")
+    day.advance(6)
+    day.rest()
+    rest = day.order("rest")
+    assert (list(rest["waiting"]), rest["new"]) == ([primary], [])
+
+
+def test_restarted_replica_is_monitored_while_the_switchover_waits():
+    day, _ = hold_rolling_restart()
+    assert {op.name for op in day.executor.recurring()} >= {"db:0", "db:1"}
