@@ -31,7 +31,7 @@ def test_api_server_killed_and_back(live):
 @pytest.mark.parametrize("how", long_but(["killed", "frozen"], "frozen"))
 def test_etcd_away_for_longer_than_every_lease(live, how):
     identity, fences = live.identity(), len(live.fences())
-    token = live.store.get("leader").create_revision
+    _, token = live.await_settled_leader()
     with live.writing(f"etcd-{how}") as writer:
         if how == "killed":
             live.sandbox.kill_program("etcd")
@@ -51,8 +51,8 @@ def test_etcd_away_for_longer_than_every_lease(live, how):
 
 def test_a_leader_stopped_past_its_lease_changes_nothing_when_it_goes_on(live):
     """Its kubelet answers, so its node is not fenced; what its hamgrd had under way must not act afterwards."""
-    leader, fences, before = live.leader(), len(live.fences()), live.identity()
-    token = live.store.get("leader").create_revision
+    fences, before = len(live.fences()), live.identity()
+    leader, token = live.await_settled_leader()
     daemon = live.sandbox.host(leader).service("hamgrd")
     with live.writing("stopped") as writer:
         processes.freeze(daemon)
@@ -69,11 +69,11 @@ def test_a_leader_stopped_past_its_lease_changes_nothing_when_it_goes_on(live):
 
 def test_the_leader_leaves_the_databases_host(live):
     """Or the host would take it along when it dies."""
-    leader, fences = live.leader(), len(live.fences())
-    if live.host() != leader:
-        assert live.hamgr("move", "database", leader).returncode == 0
-        live.wait(lambda: live.serves_on(leader))
-        assert live.hamgr("clear", "database").returncode == 0
+    leader, _ = live.await_settled_leader()
+    fences = len(live.fences())
+    assert live.hamgr("move", "database", leader).returncode == 0
+    live.wait(lambda: live.serves_on(leader))
+    assert live.hamgr("clear", "database").returncode == 0
     live.await_whole()
     before = live.identity()
     live.wait(lambda: live.leader() not in ("", live.host()))

@@ -32,8 +32,8 @@ def test_container_killed(live):
 
 
 def test_leading_hamgrd_killed(live):
-    identity, leader, fences = live.identity(), live.leader(), len(live.fences())
-    token = live.store.get("leader").create_revision
+    identity, fences = live.identity(), len(live.fences())
+    leader, token = live.await_settled_leader()
     with live.writing("leader"):
         live.sandbox.kill_hamgrd(leader)
         live.wait(lambda: (key := live.store.get("leader")) and key.create_revision > token)

@@ -43,7 +43,7 @@ def test_what_happened_in_the_night(live):
     assert "No acknowledged write can have been lost" in text
     live.sandbox.start(host)
     live.await_whole()
-    leader = live.leader()
+    leader, _ = live.await_settled_leader()
     live.sandbox.kill_hamgrd(leader)
     live.await_whole()
     later = told(live, "incident", str(incident["id"]))
@@ -121,6 +121,7 @@ def with_secrets():
 
 
 def test_a_report_has_all_that_is_on_record_but_no_secret(live, tmp_path):
+    live.await_settled_leader()
     secret = {"metadata": {"name": "rack"}, "stringData": {"passwd": "in-kubernetes-it-is"}}
     live.request("post", "/api/v1/namespaces/default/secrets", secret)
     live.apply(with_secrets())

@@ -128,8 +128,8 @@ def assert_that_kubernetes_was_told(live) -> None:
 
 def another_leads(live) -> None:
     """Whoever takes over puts its stamp on what there is."""
-    token = live.store.get("leader").create_revision
-    live.sandbox.kill_hamgrd(live.leader())
+    leader, token = live.await_settled_leader()
+    live.sandbox.kill_hamgrd(leader)
     live.wait(lambda: (key := live.store.get("leader")) and key.create_revision > token)
     live.await_whole()
 

@@ -104,7 +104,8 @@ def test_a_container_runtime_that_hangs(live: LiveCluster) -> None:
 @pytest.mark.long
 def test_an_api_server_that_is_away_for_longer_than_nodes_may_be_silent(live: LiveCluster) -> None:
     """The pods count as not ready for a while afterwards, and not one of them is touched."""
-    identity, fences, token = live.identity(), len(live.fences()), live.store.get("leader").create_revision
+    identity, fences = live.identity(), len(live.fences())
+    _, token = live.await_settled_leader()
     live.sandbox.kill_program("apiserver", stay_down=True)
     assert stays(lambda: len(live.fences()) == fences, 150)
     assert live.store.get("leader").create_revision == token  # nobody would have seen more
