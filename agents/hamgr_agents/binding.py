@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from hamgr.kube.objects import annotations_of, is_terminating, name_of, namespace_of
-from hamgr.kube.volumes import SELECTED_NODE as SELECTED_NODE
+from hamgr.kube.volumes import SELECTED_NODE
 
 _NO_PROVISIONER = "kubernetes.io/no-provisioner"
 

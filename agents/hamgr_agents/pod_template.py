@@ -28,9 +28,8 @@ from hamgr.kube.objects import (
 from hamgr.kube.occupants import NOT_OURS
 from hamgr.kube.pods import SCHEDULER
 from hamgr.kube.template_text import load_template
-from hamgr.kube.volumes import before_scaling, claims_of_set, pod_of_set
+from hamgr.kube.volumes import SELECTED_NODE, before_scaling, claims_of_set, pod_of_set
 from hamgr.kube.workloads import is_adopted
-from hamgr_agents.binding import SELECTED_NODE
 
 ANNOTATION_TEMPLATE = "hamgr.io/template"
 """Fingerprint of what the pod was made from: a parked pod made from another template is not adopted."""

@@ -46,6 +46,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import delete_gracefully, has_run, is_in_grace, is_parked, node_of, on_node
 from hamgr.kube.volumes import (
+    SELECTED_NODE,
     Attachment,
     UnboundClaim,
     UnusableVolume,
@@ -63,7 +64,7 @@ from hamgr.kube.volumes import (
     users_of_claim,
     volume_of,
 )
-from hamgr_agents.binding import SELECTED_NODE, Await, Refuse, towards_bound
+from hamgr_agents.binding import Await, Refuse, towards_bound
 from hamgr_agents.observation import (
     Due,
     access,

@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
-from hamgr_agents.binding import SELECTED_NODE
 from hamgr_agents.volume import VolumeAgent
 from hamgr_sandbox.snapshotter import DEFINITION
 
@@ -36,6 +35,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.snapshots import VOLUME_SNAPSHOT, class_of, source_of
+from hamgr.kube.volumes import SELECTED_NODE
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 SNAPSHOT = VOLUME_SNAPSHOT.path("hamgr-seed-data-2", "default")
