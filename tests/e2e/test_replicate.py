@@ -1,11 +1,11 @@
 """A single MariaDB becomes a pair, loses each of its zones, and becomes a single database again."""
 
 import os
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from subprocess import PIPE, STDOUT, Popen
 
 import pytest
 from fixtures.back_end import KUBERNETES
@@ -16,7 +16,7 @@ from hamgr_sandbox.demo.writer import Writer, longest_outage
 from hamgr_sandbox.examples import PROTECTED
 from hamgr_sandbox.layout import Options
 
-from hamgr.kube.objects import DEPLOYMENT, PVC, annotations_of, labels_of
+from hamgr.kube.objects import DEPLOYMENT, PVC, annotations_of, labels_of, name_of
 from hamgr.kube.pods import is_ready, node_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(1200)]
@@ -48,26 +48,42 @@ class ZonedCluster(SetCluster):
     def read_pair_record(self):
         return self._store.get("state/sets/mariadb-db").value
 
-    def kill_at(self, step, *arguments):
-        """Run a command, and kill it when it announces that step."""
+    def run(self, *arguments, kill_at=None):
+        """Return a command's exit code and output. It is killed when it prints a line that begins with `kill_at`."""
         command = [sys.executable, "-m", "hamgr.cli.main", "--config", str(self.sandbox.layout.user_settings)]
-        env = os.environ | {"KUBECONFIG": str(self.sandbox.kubeconfig)}
-        with subprocess.Popen([*command, *arguments, "--yes"], env=env, stdout=subprocess.PIPE, text=True) as process:
-            has_reached = any(line.startswith(f"Step {step} ") for line in process.stdout)
-            process.kill()
-        assert has_reached
+        env, lines = os.environ | {"KUBECONFIG": str(self.sandbox.kubeconfig)}, []
+        with Popen([*command, *arguments], env=env, stdout=PIPE, stderr=STDOUT, text=True) as process:
+            for line in process.stdout:
+                if kill_at and line.startswith(kill_at):
+                    process.kill()
+                log(line.rstrip())
+                lines.append(line)
+        return process.returncode, "".join(lines)
+
+    def order(self, *arguments):
+        code, output = self.run(*arguments)
+        if code:
+            raise NotInTime(output)
+
+    def kill_at(self, step, *arguments):
+        assert self.run(*arguments, "--yes", kill_at=f"Step {step} ")[0] == -9
+
+
+def log(text):
+    print(time.strftime("%T"), text)
 
 
 @pytest.fixture
 def stage(tmp_path):
     with running(ZonedCluster(tmp_path / "sandbox")) as made:
         yield made
+        print(*(f"{each.at} {each.text}" for each in made.events()), made.status().findings, sep="\n")
 
 
 @contextmanager
 def writing(stage, count):
     """Yield a function that waits for new rows and returns the longest pause. The clients keep one address."""
-    writers = [Writer(stage.connect, rate=32 / count / 4, first=number * 10**6) for number in range(count)]
+    writers = [Writer(stage.connect, rate=2, first=number * 10**6) for number in range(count)]
     since = time.monotonic()
 
     def await_rows():
@@ -92,19 +108,32 @@ def writing(stage, count):
     assert acknowledged <= found
 
 
-def lose_zone_of_primary(stage, await_rows):
-    zone = ZONES[node_of(stage.find_primary())]
-    nodes = [node for node in ZONES if ZONES[node] == zone]
+def lose_primary(stage, await_rows, *, with_zone):
+    """Crash the primary's host or zone while detaches hang, bring it back, and return the pause."""
+    host = node_of(stage.find_primary())
+    zone = ZONES[host]
+    nodes = [node for node in ZONES if ZONES[node] == zone] if with_zone else [host]
     stage.sandbox.storage.hang("detach")
+    log(f"crashing {nodes}; the leader is on {stage.leader()}")
     with ThreadPoolExecutor() as pool:
         list(pool.map(stage.sandbox.crash, nodes))
-        print(f"loss of zone {zone}: {await_rows()} s")
+        log(f"no write for {(pause := await_rows())} s")
         assert ZONES[node_of(stage.find_primary())] != zone
-        stage.wait(lambda: f"zone {zone} is lost" in str(stage.status().findings), PATIENCE_S, "the zone's finding")
+        if with_zone:
+            stage.wait(lambda: f"zone {zone} is lost" in str(stage.status().findings), PATIENCE_S, "the zone's finding")
         stage.sandbox.storage.clear()
         list(pool.map(stage.sandbox.start, nodes))
     stage.wait(stage.is_pair_whole, PATIENCE_S, "the pair to be whole")
     await_rows()
+    return pause
+
+
+def restart_pod(stage, await_rows):
+    """Restart as `kubectl rollout restart` does, and return the pause."""
+    old, template = name_of(stage.active_pod()), {"metadata": {"annotations": {"restarted": str(time.time())}}}
+    stage.request("patch", DEPLOYMENT.path("mariadb", NAMESPACE), {"spec": {"template": template}})
+    stage.wait(lambda: old not in map(name_of, stage.pods()), PATIENCE_S, "the old pod to go")
+    return await_rows()
 
 
 def assert_single(stage, claim):
@@ -121,11 +150,13 @@ def assert_single(stage, claim):
 def test_a_pair_made_of_a_protected_database_survives_the_loss_of_each_zone(stage):
     volume = stage.request("get", PVC.path("mariadb-data", NAMESPACE))["spec"]["volumeName"]
     with writing(stage, 16) as await_rows:
+        restart = restart_pod(stage, await_rows)
         stage.order("replicate", DB, "--yes")
-        print(f"replicate: {await_rows()} s")
+        log(f"replicate: {(pause := await_rows())} s, plain restart: {restart} s, ratio {pause / restart:.2f}")
         assert len({ZONES[node_of(pod)] for pod in filter(is_ready, stage.pods())}) == 2
-        lose_zone_of_primary(stage, await_rows)
-        lose_zone_of_primary(stage, await_rows)
+        zones = [lose_primary(stage, await_rows, with_zone=True) for _ in range(2)]
+        host = lose_primary(stage, await_rows, with_zone=False)
+        log(f"zones: {zones} s, one host: {host} s, ratio {max(zones) / host:.2f}")
         stage.order("unreplicate", DB, "--yes")
         print(f"unreplicate: {await_rows()} s")
     assert_single(stage, "mariadb-data")
