@@ -20,6 +20,7 @@ from hamgr_sandbox.campaign.schedule import (
     self_fencing,
 )
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
+from hamgr_sandbox.campaign.zone_losses import draw_with_zone_loss
 
 SEEDS = range(1, 501)
 
@@ -117,3 +118,15 @@ def test_a_master_is_often_lost_while_its_disk_alone_has_the_last_writes() -> No
     assert {(replica.where, master.where, master.when_alone) for replica, master, *_ in found} == {
         (STANDBY, ACTIVE, True)
     }
+
+
+def test_each_zoned_schedule_loses_a_zone_while_detaches_hang_and_keeps_its_usual_faults() -> None:
+    losses = set()
+    for seed in SEEDS:
+        hang, loss, *others = draw_with_zone_loss(seed).faults
+        assert (hang.kind, loss.with_zone) == (Kind.DETACH_HANGS, True)
+        assert hang.at_s < loss.at_s < hang.lasts_s
+        assert [each.kind for each in others] == [each.kind for each in for_a_set(seed).faults]
+        assert all(each.at_s >= loss.at_s for each in others)
+        losses.add((loss.kind, loss.where, loss.must_survive, loss.apart_s > 0))
+    assert len(losses) == 3 * 2 * 2 * 2

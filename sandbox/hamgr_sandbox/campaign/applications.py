@@ -22,9 +22,11 @@ from hamgr_sandbox.campaign.client import ACCOUNT, TABLE, sql_connection
 from hamgr_sandbox.campaign.harness import Application, Harness, Shape, Verdict
 from hamgr_sandbox.campaign.schedule import Schedule, draw, for_a_set
 from hamgr_sandbox.campaign.slow_detach import draw_with_slow_detach
+from hamgr_sandbox.campaign.zone_losses import ZONES, draw_with_zone_loss
 from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.disks import DRIVER
 from hamgr_sandbox.examples import REPLICATED, example_objects
+from hamgr_sandbox.seed import ZONAL_CLASS
 
 APPLICATION, DISK, SERVICE, CLAIM = "kv", "kv-disk", "kv-clients", "kv"
 PORT = 6380
@@ -94,6 +96,7 @@ class KeyValue:
     group, service, resource = "store", APPLICATION, APPLICATION
     speaks, port = "kv", PORT
     busy = False
+    zones: tuple[str, ...] = ()
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
         return _KV_OBJECTS
@@ -189,6 +192,7 @@ class ReplicatedPair:
     selector = "app=mariadb"
     group, service, resource = "mariadb-set", "mariadb-rw", "mariadb"
     speaks, port = "sql", 3306
+    zones: tuple[str, ...] = ()
 
     def __init__(self, instances: int = 2, *, cloud: bool = False, busy: bool = False) -> None:
         """cloud: disks detach slowly or not at all, and replicas are promoted on a replication proof.
@@ -284,6 +288,24 @@ class ReplicatedPair:
             raise OSError(str(error)) from error
 
 
+class ZonedPair(ReplicatedPair):
+    """A pair whose disks cannot leave their zones. hamgr chooses the zones."""
+
+    zones: tuple[str, ...] = ZONES
+
+    def __init__(self) -> None:
+        super().__init__(cloud=True)
+
+    def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
+        for collection, obj in super().objects():
+            if obj["kind"] == "PersistentVolumeClaim":
+                obj["spec"]["storageClassName"] = ZONAL_CLASS
+            yield collection, obj
+
+    def schedule(self, seed: int) -> Schedule:
+        return draw_with_zone_loss(seed)
+
+
 def judged(rows: Iterable[tuple[Any, ...]], acknowledged: Iterable[kvapp.Acknowledged]) -> kvapp.Audit:
     """What clients were promised against the rows (id, name, value, server) that are there."""
     found = {row[0]: kvapp.Record(row[0], f"server {row[3]}", "", "set", row[1], row[2]) for row in rows}
@@ -314,4 +336,5 @@ APPLICATIONS: Mapping[str, Callable[[], Application]] = {
     "cloud-pair": partial(ReplicatedPair, 2, cloud=True),
     "busy-pair": partial(ReplicatedPair, 2, cloud=True, busy=True),
     "cloud-three": partial(ReplicatedPair, 3, cloud=True),
+    "zoned-pair": ZonedPair,
 }

@@ -19,6 +19,7 @@ FENCE_WITHOUT_TOKEN, FENCE_WITHOUT_PROOF, FENCE_WITHOUT_CAUSE = "no-token", "no-
 FENCE_IN_DOUBT, START_UNPROVED, TAINT_LEFT = "fence-in-doubt", "start-unproved", "taint-left"
 PROOF_UNTRUE, STALE_WRITE, START_TOO_SOON = "proof-untrue", "stale-write", "start-too-soon"
 PODS_DIFFER, SAID_OK, COPIES_DIFFER = "pods-differ", "said-ok", "copies-differ"
+NOT_SURVIVED = "not-survived"
 OK_UNSERVED_S = 15.0  # more than it takes to notice anything, monitors included
 _NOTHING_RUNS, _LOST = ("fenced", "unseen"), "lost"
 _ABSENT = (("stop", 0), ("monitor", 7))
@@ -167,12 +168,14 @@ class Evidence:
     ok_unserved_s: float = 0.0  # the longest time in which it was always said to be OK, and nobody was served
     holders_before: frozenset[tuple[str, str]] = field(default_factory=frozenset)  # instances and their nodes
     apart: Sequence[str] = ()  # what shows that the instances of a set differ, or wrote at the same time
+    fatal: Sequence[str] = ()  # the faults that had to be survived and were not
 
 
 def judge(evidence: Evidence) -> list[Finding]:
     """Every rule that was broken, what shows it told once."""
     found = [*_writers(evidence.log), *_lost(evidence.log)]
     found += [Finding(COPIES_DIFFER, text) for text in evidence.apart]
+    found += [Finding(NOT_SURVIVED, f"no client was served after: {fault}") for fault in evidence.fatal]
     for fence in evidence.fences:
         found += _fence(fence, evidence.faults)
         found += _proofs(fence.record, evidence.storage)

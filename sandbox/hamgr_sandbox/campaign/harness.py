@@ -36,7 +36,7 @@ _REQUEST_TIMEOUT_S = 5.0
 _GLANCE_S = 0.3  # for a look that must not hold up the faults
 
 
-def options(*, self_fencing: bool, kubernetes: str = STAND_IN) -> Options:
+def options(*, self_fencing: bool, kubernetes: str = STAND_IN, zones: tuple[str, ...] = ()) -> Options:
     """Everything that takes minutes in earnest takes seconds here, so that a schedule of some seconds reaches it."""
     times = {"member-ttl": "3s", "settle": "2s", "join-wait": "5s", "api-stale": "4s"}
     real = kubernetes == REAL
@@ -44,6 +44,7 @@ def options(*, self_fencing: bool, kubernetes: str = STAND_IN) -> Options:
     return Options(
         kubernetes=kubernetes,
         nodes=3,
+        zones=zones,
         hamgrd_module="hamgr_sandbox.campaign.freezing",
         attach_latency_s=0.05,
         detach_latency_s=0.05,
@@ -110,6 +111,7 @@ class Application(Protocol):
     speaks: str
     busy: bool  # see `partitioned_client`
     port: int
+    zones: tuple[str, ...]  # of the nodes, if they have any
 
     def objects(self) -> Iterable[tuple[str, Mapping[str, Any]]]:
         """What it needs in Kubernetes: collections and objects for them."""
@@ -166,7 +168,9 @@ class Harness:
         self, directory: Path, application: Application, *, self_fencing: bool = False, kubernetes: str = STAND_IN
     ) -> None:
         self.application = application
-        self.sandbox = Sandbox(directory, options(self_fencing=self_fencing, kubernetes=kubernetes))
+        self.sandbox = Sandbox(
+            directory, options(self_fencing=self_fencing, kubernetes=kubernetes, zones=application.zones)
+        )
         self.levels = Levels.VOLUME
         self.shape = Shape()
         self.late: list[str] = []

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import signal
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import count
+from operator import call
 
 from hamgr.api.requests import Confirm, Fence, Move, Reseed, Switchover
 from hamgr_sandbox import plane, processes
@@ -28,6 +32,7 @@ class Struck:
     fault: Fault
     where: str
     missed: str = ""
+    is_fatal: bool = False  # it had to be survived, and no client was served
 
     def __str__(self) -> str:
         at = f" at {self.where}" if self.where and self.where != self.fault.where else ""
@@ -48,7 +53,29 @@ def place(harness: Harness, fault: Fault) -> str:
 
 def strike(harness: Harness, fault: Fault, node: str) -> Undo | None:
     """Do it. The answer undoes it; None: there is nothing to undo. Raises one of TROUBLE."""
-    return _STRIKES[fault.kind](harness, fault, node)
+    return (_strike_zone if fault.with_zone else _STRIKES[fault.kind])(harness, fault, node)
+
+
+def list_victims(harness: Harness, fault: Fault, node: str) -> list[str]:
+    """Return the nodes that a fault at this node hits."""
+    if not fault.with_zone:
+        return [node]
+    zones = dict(zip(NODES, harness.application.zones, strict=True))
+    return [each for each in NODES if zones[each] == zones.get(node)]
+
+
+def _strike_zone(harness: Harness, fault: Fault, node: str) -> Undo:
+    def hit(turn: int, victim: str) -> Undo | None:
+        time.sleep(turn * fault.apart_s)
+        return _STRIKES[fault.kind](harness, fault, victim)
+
+    def undo() -> None:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(call, undos))
+
+    with ThreadPoolExecutor() as pool:
+        undos = list(filter(None, pool.map(hit, count(), list_victims(harness, fault, node))))
+    return undo
 
 
 def undo_all(harness: Harness) -> None:

@@ -18,7 +18,7 @@ from hamgr_sandbox.campaign.checkers import STUCK, Evidence, Finding, Sight, jud
 from hamgr_sandbox.campaign.client import SESSIONS, Client, Write
 from hamgr_sandbox.campaign.evidence import EvidenceCollector
 from hamgr_sandbox.campaign.harness import Harness, Verdict
-from hamgr_sandbox.campaign.nemesis import Struck, place, strike, undo_all
+from hamgr_sandbox.campaign.nemesis import Struck, list_victims, place, strike, undo_all
 from hamgr_sandbox.campaign.onlooker import Onlooker, has_pods, is_configured
 from hamgr_sandbox.campaign.orders import TROUBLE, Undo, orders_in_force, put_right
 from hamgr_sandbox.campaign.partitioned_client import PartitionedClient
@@ -117,7 +117,7 @@ class Play:
         self, row: Row, schedule: Schedule, client: Client, collector: EvidenceCollector, onlooker: Onlooker
     ) -> None:
         with self._inside(row.seed):
-            struck = run(self._harness, schedule)
+            struck = run(self._harness, schedule, client)
         row.faults = [str(each) for each in struck]
         row.missed = sum(bool(each.missed) for each in struck)
         row.late, self._harness.late = self._harness.late, []
@@ -137,7 +137,11 @@ class Play:
         row.acknowledged_inside = sum(write.key.startswith(f"{row.seed}-inside-") for write in self.acknowledged)
         writes = collector.writes()
         evidence = Evidence(
-            [replace(each.fault, where=each.where) for each in struck],
+            [
+                replace(each.fault, where=node)
+                for each in struck
+                for node in list_victims(self._harness, each.fault, each.where)
+            ],
             verdict.log,
             apart=verdict.apart,
             fences=collector.fences(),
@@ -148,6 +152,7 @@ class Play:
             intents=collector.intents(write.revision for write in writes),
             tainted=self._harness.tainted_nodes(),
             stuck=stuck,
+            fatal=[str(each) for each in struck if each.is_fatal],
             sights=sights,
             ok_unserved_s=onlooker.stop(),
             holders_before=collector.holders,
@@ -317,7 +322,7 @@ class Play:
         return [node.name for node in status.nodes if node.hamgrd and not node.online and not node.unclean]
 
 
-def run(harness: Harness, schedule: Schedule) -> list[Struck]:
+def run(harness: Harness, schedule: Schedule, client: Client) -> list[Struck]:
     """Strike each fault at its time and undo it at its end. What another fault makes impossible is missed."""
     began, revision = time.monotonic(), harness.past.revision()
     order = itertools.count()
@@ -340,6 +345,10 @@ def run(harness: Harness, schedule: Schedule) -> list[Struck]:
         if what.when_alone:
             time.sleep(_WRITES_ALONE_S)
         done, undo = _strike(harness, what)
+        if what.must_survive:
+            time.sleep(2 * _RECENT_S)  # or a write from before the fault would count
+            done = replace(done, is_fatal=not _is_served(client, WHOLE_TIMEOUT_S))
+            began = time.monotonic() - now
         struck.append(done)
         if undo is not None:
             heapq.heappush(due, (time.monotonic() - began + what.lasts_s, next(order), undo))

@@ -251,6 +251,8 @@ class Fault:
     lasts_s: until it is undone; 0 when there is nothing to undo. peer, direction: of a partition. mid_fence: it strikes
     not at its time but in the middle of the first fence that is under way from then on. when_alone: it strikes once a
     master has acknowledged writes alone. request: which one is late, counted from 1.
+    with_zone: it also hits the other nodes of that zone, `apart_s` after each other. must_survive: the schedule pauses
+    until clients are served again.
     """
 
     kind: Kind
@@ -262,14 +264,19 @@ class Fault:
     mid_fence: bool = False
     when_alone: bool = False
     request: int = 0
+    with_zone: bool = False
+    apart_s: float = 0.0
+    must_survive: bool = False
 
     def __str__(self) -> str:
         words = [f"{self.at_s:.2f} s"]
         words += ["mid-fence"] if self.mid_fence else []
         words += ["when alone"] if self.when_alone else []
         words += [str(self.kind), self.where]
+        words += [f"with its zone, {self.apart_s:.2f} s apart"] if self.with_zone else []
         words += [f"number {self.request}"] if self.request else []
         words += [f"from {self.peer} ({self.direction})"] if self.peer else []
+        words += ["until clients are served, then"] if self.must_survive else []
         words += [f"for {self.lasts_s:.2f} s"] if self.lasts_s else []
         return " ".join(word for word in words if word)
 
