@@ -65,6 +65,10 @@ test-long: setup-local-examples ## the tests that CI leaves out: the Debian pack
 	$(call run_tests,-m long) exit $$failed
 	$(MAKE) test-pythons
 
+.PHONY: test-zones
+test-zones: setup-real ## on a real Kubernetes: replicate a database under 16 writers, lose each of its zones, and print the pauses
+	tools/test-real -s tests/e2e/test_replicate.py -k each_zone $(PYTEST_ARGS)
+
 .PHONY: test-pythons lint-workflows dist
 test-pythons: ## make unit on each of PYTHONS (3.12 3.13 3.14), from the PATH or conda-forge (SIMULATIONS=: with the simulations)
 	@failed=0; for version in $(or $(PYTHONS),3.12 3.13 3.14); do \
@@ -124,7 +128,7 @@ dist: setup ## the wheel, the Helm chart and the image, with checksums, in build
 manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
 	$(BIN)/python tools/manifests.py
 
-campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 replays one; SET=replicated or replicated-three: on MariaDB; KUBERNETES=real)
+campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 replays one; SET=replicated, replicated-three or zoned-pair: on MariaDB; KUBERNETES=real)
 	@$(BIN)/python -m hamgr_sandbox.campaign $(BACK_END) $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
 
 .PHONY: campaign-protected campaign-protected-bugs tutorial

@@ -101,9 +101,9 @@ def audit_failover_settings(session: Session) -> Findings:
 
 def why_binlog_is_incomplete(session: Session) -> str:
     """Return the filters that keep rows out of the binary log, with the remedy, or an empty string."""
-    (status,) = session.named("SHOW BINLOG STATUS")
+    rows = session.named("SHOW BINLOG STATUS")  # none without a binary log
     names = ("Binlog_Do_DB", "Binlog_Ignore_DB")
-    filters = " and ".join(f"{name.lower()} = {status[name]}" for name in names if status[name])
+    filters = " and ".join(f"{name.lower()} = {status[name]}" for status in rows for name in names if status[name])
     why = "replicas would never get those rows, and a failover would lose them"
     return f"remove {filters} from the server's configuration, because {why}" if filters else ""
 

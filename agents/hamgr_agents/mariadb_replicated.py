@@ -8,12 +8,13 @@ that is the master on record, make it writable, each behind the leader's gate.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import ClassVar
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.metadata import Action, Capabilities, Metadata
 from hamgr.executor.ocf import Ocf
-from hamgr.executor.sets import CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
+from hamgr.executor.sets import CHECK_SINGLE, CHECK_SWITCHOVER, ISOLATE, PROMOTED, WITNESS
 from hamgr.kube.objects import Obj
 from hamgr_agents.mariadb import SQL_PARAMETERS
 from hamgr_agents.pod import PARAMETERS
@@ -23,6 +24,7 @@ from hamgr_agents.replication.view import replication
 from hamgr_agents.set_agent.attributes import role_of
 from hamgr_agents.set_agent.monitor import InstanceMonitor
 from hamgr_agents.set_agent.parameters import SET_PARAMETERS
+from hamgr_agents.set_agent.single_server import check_single_server
 from hamgr_agents.sql import Session
 
 
@@ -90,10 +92,11 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
         return super().serves(ctx) if role_of(ctx) == PROMOTED else ActionResult(Ocf.NOT_RUNNING, "it takes no writes")
 
     def other_actions(self) -> Mapping[str, Callable[[ActionContext], ActionResult]]:
-        """Also ``witness``, ``isolate`` and ``check-switchover``."""
+        """Also ``witness``, ``isolate``, ``check-single`` and ``check-switchover``."""
         return {
             **super().other_actions(),
             WITNESS: self.witness,
             ISOLATE: self.isolate,
+            CHECK_SINGLE: partial(check_single_server, self),
             CHECK_SWITCHOVER: self.check_switchover,
         }

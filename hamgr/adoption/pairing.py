@@ -8,12 +8,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
+from itertools import chain, count
 
-from hamgr.adoption.resources import choose_agent, make_resource_id
+from hamgr.adoption.resources import choose_agent, find_application, make_resource_id
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
-from hamgr.cib.instances import PLACEHOLDER, SUFFIX, for_instance
-from hamgr.cluster.tree import tree
+from hamgr.cib.instances import PLACEHOLDER, SUFFIX, base_of, for_instance
+from hamgr.cluster.tree import tree, values_of
 from hamgr.clusterfile.entries import append_entry
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.objects import LABEL_RESOURCE, LABEL_ROLE, PVC, ROLE_ACTIVE, Obj, annotations_of, name_of
@@ -26,26 +27,40 @@ MEMBER, STALE = "member", "stale"  # its values: the other disk may have later d
 LABEL_MADE_FOR = "hamgr.io/made-for"
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits
+_LOGIN = ("user", "secret", "secret_key", "sql_port")
+_PARTS = r"-(set|server|data|db|writes(-\d+)?)"  # what follows the stem in the ids
 _LOG_BIN = re.compile(r"--log[-_]bin=(?:.*/)?([^/.]+)")
 
 
 @dataclass(frozen=True, slots=True)
 class Pairing:
-    """mode: how the single database ran. stem: of the ids and names. claim: with a placeholder for the instance."""
+    """mode: how the single database ran. stem: of the ids and names. claim: with a placeholder for the instance.
+
+    login: the parameters with which hamgr logged in to the adopted server.
+    """
 
     mode: str
     stem: str
     claim: str
+    login: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
-    def plan(cls, workload: Workload, mode: str) -> Pairing:
+    def plan(cls, workload: Workload, mode: str, file: ClusterFile) -> Pairing:
         """Raises AdoptionError."""
+        taken, name = (
+            [part.id for top in file.to_cib().resources for part in tree(top)],
+            make_resource_id(workload.name),
+        )
+        stems = chain([name], (f"{name}-{number}" for number in count(2)))
+        stem = next(stem for stem in stems if not any(re.fullmatch(stem + _PARTS, each) for each in taken))
+        single = find_application(file, workload)
+        login = {key: value for key, value in values_of(single).items() if key in _LOGIN} if single else {}
         (first,) = workload.claims
         if first not in claims_of_set(workload.name, workload.spec).values():
-            return cls(mode, make_resource_id(workload.name), f"{first}{SUFFIX}")
+            return cls(mode, stem, f"{first}{SUFFIX}", login)
         if not first.endswith("-0"):
             raise AdoptionError(f"cannot replicate {workload}: its ordinals do not start at 0")
-        return cls(mode, make_resource_id(workload.name), f"{first[:-1]}{PLACEHOLDER}")
+        return cls(mode, stem, f"{first[:-1]}{PLACEHOLDER}", login)
 
     @classmethod
     def read(cls, workload: Workload) -> Pairing | None:
@@ -53,8 +68,9 @@ class Pairing:
         if (text := annotations_of(workload.obj).get(ANNOTATION_PAIR)) is None:
             return None
         try:
-            return cls(**{key: str(value) for key, value in dict(load_json(text)).items()})
-        except (ValueError, TypeError):
+            found = dict(load_json(text))
+            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), dict(found.get("login", {})))
+        except (ValueError, TypeError, KeyError):
             raise AdoptionError(f"the annotation {ANNOTATION_PAIR} of {workload} is damaged: {text[:80]}") from None
 
     @property
@@ -76,7 +92,7 @@ class Pairing:
         return first, second
 
     def record_on(self, workload: Workload, *, present: bool = True) -> Patch:
-        value = json.dumps(asdict(self)) if present else None
+        value = json.dumps({key: value for key, value in asdict(self).items() if value}) if present else None
         return Patch(
             workload.kind, workload.name, workload.namespace, {"metadata": {"annotations": {ANNOTATION_PAIR: value}}}
         )
@@ -114,18 +130,27 @@ class Pairing:
     def _label(self) -> Obj:
         return {"name": self.object_name, "labels": {LABEL_MADE_FOR: self.stem}}
 
-    def list_ids(self, file: ClusterFile) -> set[str]:
-        """Return the ids of the set and of its Services in a cluster file."""
-        tops = (top for top in file.to_cib().resources if re.fullmatch(rf"{self.stem}-(set|writes(-\d+)?)", top.id))
-        return {part.id for top in tops for part in tree(top)}
+    def has_part(self, resource: str) -> bool:
+        """Return whether a resource or instance belongs to the set or routes to it."""
+        return bool(re.fullmatch(re.escape(self.stem) + _PARTS, base_of(resource)))
 
-    def add_set(
-        self, text: str, file: ClusterFile, workload: Workload, services: Sequence[str], login: Mapping[str, str]
-    ) -> str:
-        """Return the cluster file with the set. login: the parameters with which hamgr has monitored the server."""
+    def list_ids(self, file: ClusterFile, workload: Workload) -> set[str]:
+        """Return the ids of the set and of its Services in a cluster file. Raises AdoptionError."""
+        ids = {part.id for top in file.to_cib().resources if self.has_part(top.id) for part in tree(top)}
+        if self.clone in ids and not ((server := find_application(file, workload)) and base_of(server.id) in ids):
+            raise AdoptionError(f"the set {self.clone} does not run {workload}: unreplicate or rename that set first")
+        return ids
+
+    def add_set(self, text: str, file: ClusterFile, workload: Workload, services: Sequence[str]) -> str:
+        """Return the cluster file with the set."""
         where = {} if workload.namespace == file.namespace else {"namespace": workload.namespace}
         params = {"template_from": str(workload), "claim": self.claim, "replica_secret": self.object_name}
-        settings = {"promote_after": "replication-proof", "sync_relay_log": False, **_read_settings(workload), **login}
+        settings = {
+            "promote_after": "replication-proof",
+            "sync_relay_log": False,
+            **_read_settings(workload),
+            **self.login,
+        }
         members = [
             {"id": f"{self.stem}-data", "agent": "volume", "params": {"claim": self.claim} | where},
             {"id": self.server, "agent": "mariadb-replicated", "params": params | settings | where},

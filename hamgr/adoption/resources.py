@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import some_of
@@ -46,11 +46,18 @@ def find_application(file: ClusterFile, workload: Workload) -> Primitive | None:
 
 
 def add_group(
-    text: str, file: ClusterFile, workload: Workload, services: Sequence[str], agent: str = "", running_as: str = ""
+    text: str,
+    file: ClusterFile,
+    workload: Workload,
+    services: Sequence[str],
+    agent: str = "",
+    running_as: str = "",
+    login: Mapping[str, str] | None = None,
 ) -> str:
     """Return the cluster file with a group of the workload's disks, pod and Services.
 
     running_as: the resource id on hamgr's running pod. Raises AdoptionError if another resource has that id.
+    login: the parameters with which hamgr logs in to the server.
     """
     taken = {part.id for top in file.to_cib().resources for part in tree(top)} | {"fencing"}
 
@@ -70,7 +77,7 @@ def add_group(
     name = reserve(running_as or make_resource_id(workload.name))
     detected, params = choose_agent(workload)
     pod = describe(name, agent or detected, template_from=str(workload), **(params if agent in ("", detected) else {}))
-    pod["params"]["claim"] = workload.claims[0]
+    pod["params"] |= {"claim": workload.claims[0], **(login or {})}
     members = [
         *(describe(reserve(f"{name}-disk"), "volume", claim=claim) for claim in workload.claims),
         pod | {"operations": {"monitor": {"interval": "5s", "timeout": "10s"}}},

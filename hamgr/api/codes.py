@@ -113,6 +113,7 @@ CODES = {
     **_OBSTACLES,
     "start-impossible": Code(WARNING, refuses=True),  # of a new template; a failover uses the previous one
     **dict.fromkeys(("label-invalid", "label-lost"), Code(WARNING, ends_protection=True)),
+    "not-replicable": Code(WARNING, refuses=True),
     "node-unreachable": Code(WARNING),
     **dict.fromkeys(("promotion-waits", "set-in-one-zone", "zone-lost", "zone-stops-writes"), Code(WARNING)),
     "set-needs-api-server": Code(NOTICE),

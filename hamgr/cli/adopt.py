@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import signal
 import textwrap
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -22,7 +22,15 @@ from hamgr.cli.change import Change, check_file, difference
 from hamgr.cli.connection import target
 from hamgr.cli.doctor import DIAGNOSIS_S, render_diagnosis
 from hamgr.cli.exits import CommandError
-from hamgr.cli.handover import UNDO_S, connect, handover_options, read_configuration, render_patches, report
+from hamgr.cli.handover import (
+    UNDO_S,
+    connect,
+    handover_options,
+    interrupt_on_termination,
+    read_configuration,
+    render_patches,
+    report,
+)
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.name_check import published
 from hamgr.cli.release import Release
@@ -44,7 +52,7 @@ _PARKING_S = 60.0
 class Adoption:
     """Reads what an adoption needs. Raises AdoptionError, CommandError, KubeError, StoreError."""
 
-    def __init__(self, store: Store, handover: Handover, agent: str) -> None:
+    def __init__(self, store: Store, handover: Handover, agent: str, login: Mapping[str, str] | None = None) -> None:
         self._store, self._handover = store, handover
         workload = self._workload = handover.workload
         self._revision, self._before, file = read_configuration(store)
@@ -59,7 +67,9 @@ class Adoption:
         services = workload.find_services(handover.kube)
         self._after = self._before
         if self.is_new:
-            self._after = add_group(self._before, file, workload, list(map(name_of, services)), agent, running_as)
+            self._after = add_group(
+                self._before, file, workload, list(map(name_of, services)), agent, running_as, login
+            )
         file = check_file(Change(self._after, f"the cluster file with {workload}"))
         self._parts = [part for part in find_resources(file, workload) if isinstance(part, Primitive)]
         named = {holdings_of(part).service for part in self._parts}
@@ -215,8 +225,7 @@ def adopt(
         adoption.check_changes()
         click.echo(adoption.describe())
         confirm(f"Adopt {found}?", yes)
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            signal.signal(number, signal.default_int_handler)
+        interrupt_on_termination()
         adoption.run()
         adoption.await_protection()
     return Exit.OK

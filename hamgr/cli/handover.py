@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+import signal
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import Any, TypeVar
@@ -28,6 +29,12 @@ UNDO_S = 600.0
 def report(line: str) -> None:
     with suppress(OSError):  # a closed terminal must not leave the workload stopped
         click.echo(line)
+
+
+def interrupt_on_termination() -> None:
+    """Treat SIGTERM and SIGHUP like Ctrl-C, so that the command undoes its work."""
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
 
 
 def handover_options(function: F) -> F:

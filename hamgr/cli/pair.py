@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.pairing import ANNOTATION_COPY, Pairing
 from hamgr.adoption.workload import AdoptionError
-from hamgr.api.status import ResourceStatus, StatusDoc
+from hamgr.api.status import CLIENTS, ResourceStatus, StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cli.name_check import published
 from hamgr.cluster.state import SETS
+from hamgr.executor.sets import CANNOT_INITIALIZE
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import LABEL_RESOURCE, POD, PVC, Kind, Obj, annotations_of, name_of
 from hamgr.kube.volumes import SELECTED_NODE
@@ -57,6 +58,14 @@ class Pair:
     def list_servers(self, status: StatusDoc) -> list[ResourceStatus]:
         return [leaf for leaf in status.leaves() if base_of(leaf.id) == self.pairing.server]
 
+    def require_no_fence(self) -> None:
+        """Raises AdoptionError: a database that is stopped now would stay down until the fence ends."""
+        if lost := [node.name for node in published(self.store).nodes if node.unclean]:
+            raise AdoptionError(
+                f"{self.handover.workload} could not restart before {lost[0]} is fenced. Wait for that, or check that "
+                f"the node is off and run `hamgr fence --confirm {lost[0]}`"
+            )
+
     def has_begun(self) -> bool:
         """Return whether the claims were marked, which follows the revision that adds the set."""
         return any(ANNOTATION_COPY in annotations_of(claim) for claim in self.read_claims())
@@ -72,21 +81,21 @@ class Pair:
             self.store.transact(deletes=(SETS + self.pairing.server,))
 
     def await_primary(self) -> None:
-        """Raises AdoptionError if its start fails."""
+        """Raises AdoptionError if its start fails, or its server does not suit a set."""
 
         def find_pending() -> str:
             status, first = published(self.store), f"{self.pairing.server}:0"
-            routers = [leaf for leaf in status.leaves() if leaf.id.startswith(f"{self.pairing.stem}-writes")]
+            routers = [leaf for leaf in status.leaves() if leaf.purpose == CLIENTS and self.pairing.has_part(leaf.id)]
             if any(leaf.role == "Promoted" for leaf in self.list_servers(status)):
                 return "" if all(leaf.nodes and not leaf.pending for leaf in routers) else "the Service to follow"
             for failure in status.failed:
                 if (failure.resource, failure.task) == (first, "start") and status.transition is None:
                     raise AdoptionError(f"{first} failed to start on {failure.node}: {failure.reason}")
-            for finding in (each for each in status.findings if each.resource == first):
-                if finding.code == "untended":
+            found = [each for each in status.findings if each.resource in (first, self.pairing.clone)]
+            for finding in found:
+                if finding.code == "untended" or CANNOT_INITIALIZE in finding.text:
                     raise AdoptionError(finding.text)
-                if finding.code == "waits":
-                    return f"hamgr to start {first} ({finding.text})"
-            return f"hamgr to start {first}"
+            causes = (f" ({each.text})" for each in found if each.code == "waits")
+            return f"hamgr to start {first}{next(causes, '')}"
 
         self.handover.wait(find_pending)

@@ -6,7 +6,6 @@ There is no journal. Each step can be repeated, and the objects show which are s
 from __future__ import annotations
 
 import secrets
-import signal
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -17,16 +16,27 @@ import yaml
 from hamgr.adoption import pairing as marks
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.pairing import Pairing
-from hamgr.adoption.resources import choose_agent, find_application, find_resources
+from hamgr.adoption.resources import choose_agent, find_resources
 from hamgr.adoption.second_disk import choose_node
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
+from hamgr.api.codes import look_up
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Diagnose, Unprotect
-from hamgr.api.status import some_of
+from hamgr.api.status import Finding, some_of
+from hamgr.cib.instances import number_of
 from hamgr.cli.change import Change, check_file, difference
 from hamgr.cli.connection import target
 from hamgr.cli.doctor import DIAGNOSIS_S
-from hamgr.cli.handover import UNDO_S, connect, handover_options, read_configuration, render_patches, report
+from hamgr.cli.exits import CommandError
+from hamgr.cli.handover import (
+    UNDO_S,
+    connect,
+    handover_options,
+    interrupt_on_termination,
+    read_configuration,
+    render_patches,
+    report,
+)
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.name_check import published
 from hamgr.cli.pair import Pair
@@ -34,23 +44,36 @@ from hamgr.cli.release import find_unstopped
 from hamgr.cli.render.zones import explain_zone_losses
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cli.unreplicate import Unreplication
-from hamgr.cluster.tree import values_of
 from hamgr.clusterfile.entries import remove_entries
+from hamgr.clusterfile.load import ClusterFile
 from hamgr.doctor.lenders import find_manager
 from hamgr.executor.sets import ALONE, is_in_step
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import AlreadyExists
-from hamgr.kube.objects import BUDGET, POD, PVC, SECRET, Kind, Obj, annotations_of, labels_of, name_of, uid_of
+from hamgr.kube.objects import (
+    BUDGET,
+    POD,
+    PVC,
+    SECRET,
+    SERVICE,
+    STATEFUL_SET,
+    Kind,
+    Obj,
+    annotations_of,
+    labels_of,
+    name_of,
+    uid_of,
+)
 from hamgr.kube.pods import has_ended
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
 from hamgr.kube.rights import Right
+from hamgr.kube.services import selects
 from hamgr.kube.volumes import SELECTED_NODE
 from hamgr.protection.workloads import LABEL_PROTECT, format_id
+from hamgr.store.errors import StoreError
 from hamgr.store.membership import MEMBERS, members_of
 from hamgr.store.store import Store
 
-_LOGIN = ("user", "secret", "secret_key", "sql_port")
-_OBSTACLES = ("start-impossible", "rights-missing", "driver-untrusted", "volume-unfenceable", "volume-unusable")
 _COST = """\
 What a pair costs:
   * Each commit waits for the replica and a synced binary log, so write throughput can fall to a third
@@ -77,27 +100,25 @@ class Replication:
         _, self._before, file = read_configuration(store)
         recorded = Pairing.read(workload)
         self._is_new = recorded is None
-        self._pairing = pairing = recorded or self._plan()
+        self._pairing = pairing = recorded or self._plan(file)
         self._pair = Pair(store, handover, pairing)
         if any(annotations_of(each).get(marks.ANNOTATION_COPY) == marks.STALE for each in self._pair.read_claims()):
             raise AdoptionError(f"cannot replicate {workload}: {self._explain_stale_claim()}")
-        self._is_written = not self._is_new and pairing.clone in pairing.list_ids(file)
+        self._is_written = not self._is_new and pairing.clone in pairing.list_ids(file, workload)
         self._services = self._find_services()
         self._without, self._after, self._zone = self._before, self._before, ""
         if not self._is_written:
-            single = find_application(file, workload)
-            login = {key: value for key, value in values_of(single).items() if key in _LOGIN} if single else {}
             if ids := {each.id for each in find_resources(file, workload)}:
                 self._without = remove_entries(self._before, ids)
             plain = [name_of(each) for each in self._services if each["spec"].get("clusterIP") != "None"]
             names = plain or list(map(name_of, self._services))
-            self._after = pairing.add_set(self._without, file, workload, names, login)
+            self._after = pairing.add_set(self._without, file, workload, names)
             check_file(Change(self._after, f"the cluster file with {pairing.clone}"))
         self._objects = list(self._list_missing_objects(wishes))
 
-    def _plan(self) -> Pairing:
+    def _plan(self, file: ClusterFile) -> Pairing:
         workload, refusal = self._workload, f"cannot replicate {self._workload}"
-        is_adopted = bool(find_resources(read_configuration(self._store)[2], workload))
+        is_adopted = bool(find_resources(file, workload))
         obstacles = [] if is_adopted else list(self._handover.find_obstacles())
         if choose_agent(workload)[0] != "mariadb":
             obstacles.append("it is not a MariaDB")
@@ -112,7 +133,9 @@ class Replication:
             raise AdoptionError(f"{refusal}: {'; '.join(obstacles)}")
         self._handover.require_current_data()
         is_protected = labels_of(workload.obj).get(LABEL_PROTECT) == "true"
-        return Pairing.plan(workload, marks.ADOPTED if is_adopted else marks.PROTECTED if is_protected else marks.PLAIN)
+        return Pairing.plan(
+            workload, marks.ADOPTED if is_adopted else marks.PROTECTED if is_protected else marks.PLAIN, file
+        )
 
     def _explain_stale_claim(self) -> str:
         if self._is_new:
@@ -125,6 +148,13 @@ class Replication:
         pods = self._kube.list(POD.collection(workload.namespace)).items
         others = [pod for pod in pods if uid_of(pod) not in own and not has_ended(pod)]
         found = workload.list_selecting_services(self._kube)
+        for service in self._kube.list(SERVICE.collection(workload.namespace)).items if self._is_new else ():
+            is_lost = name_of(service) not in map(name_of, found)
+            if is_lost and any(selects(service, labels_of(pod)) for pod in pods if uid_of(pod) in own):
+                raise AdoptionError(
+                    f"cannot replicate {workload}: Service {name_of(service)} selects its pod by a label that the "
+                    "pair's pods will not have. Select by the labels of the pod template"
+                )
         found = [each for each in found if annotations_of(each).get(ANNOTATION_ANY_ROLE) != "true"]
         for service in found if self._is_new else ():
             if any(service["spec"]["selector"].items() <= labels_of(pod).items() for pod in others):
@@ -141,10 +171,21 @@ class Replication:
                 # A claim from an undone attempt never had data: `unreplicate` marks one that had.
                 if labels_of(found).get(marks.LABEL_MADE_FOR) != pairing.stem:
                     raise AdoptionError(f"cannot replicate {workload}: {kind.name} {name} exists already. Delete it")
+                if kind is PVC:
+                    self._require_zone(found, wishes.zone)
             elif kind is PVC:
                 yield kind, self._make_claim(wishes)
             else:
                 yield kind, pairing.make_budget() if kind is BUDGET else pairing.make_secret(secrets.token_hex(24))
+
+    def _require_zone(self, claim: Obj, wanted: str) -> None:
+        node = annotations_of(claim).get(SELECTED_NODE)
+        zone = next((each.name for each in published(self._store).zones if node in each.nodes), wanted)
+        if wanted not in ("", zone):
+            raise AdoptionError(
+                f"cannot replicate {self._workload} to zone {wanted}: an earlier run has created claim "
+                f"{name_of(claim)} in zone {zone}. Leave out --zone, or unreplicate and delete that claim"
+            )
 
     def _make_claim(self, wishes: Wishes) -> Obj:
         status, first = published(self._store), self._pair.read_claims()[0]
@@ -169,6 +210,7 @@ class Replication:
         if self._is_written:
             return
         require_ours(self._store)
+        self._pair.require_no_fence()
         if published(self._store).maintenance:
             raise AdoptionError("hamgr starts nothing in maintenance mode: run `hamgr maintenance off` first")
         if len({member.version for member in members_of(self._store.read(MEMBERS)).values()}) > 1:
@@ -178,6 +220,21 @@ class Replication:
             patch.apply(self._kube, dryRun="All")
         for kind, obj in self._objects:
             self._kube.post(kind.collection(self._workload.namespace), obj, dryRun="All")
+
+    def check_server(self) -> None:
+        """Have the leader query the running server. The replica's Secret and claim need not exist yet."""
+        found = [each for each in self._diagnose() if each.code != "start-impossible" and not number_of(each.resource)]
+        self._refuse_obstacles(found)
+        for note in (each for each in found if each.code == "agent-note"):
+            click.echo(f"Warning: {note.text}\n", err=True)
+
+    def _diagnose(self) -> list[Finding]:
+        found = () if self._is_written else ask_through(self._store, Diagnose(self._after), DIAGNOSIS_S).findings
+        return [each for each in found if not each.resource or self._pairing.has_part(each.resource)]
+
+    def _refuse_obstacles(self, findings: list[Finding]) -> None:
+        if reasons := [each.text for each in findings if look_up(each.code).refuses]:
+            raise AdoptionError(f"cannot replicate {self._workload}: {reasons[0]}")
 
     def render_for_git(self) -> str:
         """The Secret is a command, so that no password gets into Git."""
@@ -199,10 +256,13 @@ class Replication:
         made = [f"{kind.name} {name_of(obj)}" for kind, obj in self._objects]
         created = f"To create: {', '.join(made)}{f', in zone {self._zone}' if self._zone else ''}\n\n" if made else ""
         changes = difference(self._before, self._after, "cluster file", "with the pair")
-        return f"{changes}\n\n{created}{render_patches(self._patches)}\n\n{_COST}\n"
+        by_pod = f"Clients must use a Service's name: the host name {self._workload.name}-0 follows no failover.\n"
+        warning = by_pod if self._workload.kind is STATEFUL_SET else ""
+        return f"{changes}\n\n{created}{render_patches(self._patches)}\n\n{_COST}\n{warning}"
 
     def run(self) -> None:
         """A failure or Ctrl-C before the primary serves restores the single database. Later, the leader goes on."""
+        may_undo = self._is_new or not (self._is_written or self._pair.has_begun())
         try:
             if not self._is_written:
                 self._prepare()
@@ -211,7 +271,7 @@ class Replication:
             self._mark_claims()
             self._pair.await_primary()
         except (Exception, KeyboardInterrupt):
-            if self._is_new:
+            if may_undo:
                 self._undo()
             raise
         report("Step 5 of 5: copying the data. The primary serves, and Ctrl-C does not stop the copy")
@@ -228,12 +288,10 @@ class Replication:
             with suppress(AlreadyExists):
                 self._kube.post(kind.collection(workload.namespace), obj)
         self._handover.wait(pair.find_unbound)
-        found = ask_through(self._store, Diagnose(self._after), DIAGNOSIS_S).findings
-        ours = (each for each in found if each.code in _OBSTACLES)
-        if reasons := [each.text for each in ours if each.resource.startswith(self._pairing.stem) or not each.resource]:
-            raise AdoptionError(f"cannot replicate {workload}: {reasons[0]}")
+        self._refuse_obstacles(self._diagnose())
 
     def _stop_single(self) -> None:
+        """A disk that is still attached stays so: the primary starts on its node, as after a restart of its pod."""
         report("Step 2 of 5: stopping the single database")
         store, workload, handover = self._store, self._workload, self._handover
         if LABEL_PROTECT in labels_of(workload.obj):
@@ -249,7 +307,6 @@ class Replication:
         handover.mark_claims(given_back=False)
         for patch in self._patches[1:]:
             patch.apply(self._kube)
-        handover.await_detach()
 
     def _write_set(self) -> None:
         report("Step 3 of 5: adding the pair to the cluster file")
@@ -292,8 +349,7 @@ class Replication:
             role = "primary" if leaf.role == "Promoted" else "replica"
             yield from (f"{leaf.id} is the {role}, on {node}{zones.get(node, '')}." for node in leaf.nodes)
         yield from explain_zone_losses(status, [self._pairing.server])
-        ours = (self._pairing.clone, self._pairing.server)
-        yield from (f"Warning: {each.text}" for each in status.findings if each.resource.partition(":")[0] in ours)
+        yield from (f"Warning: {each.text}" for each in status.findings if self._pairing.has_part(each.resource))
         yield f"To undo: hamgr unreplicate {self._workload}"
 
 
@@ -322,16 +378,20 @@ def replicate(
         found = Workload.read(kube, workload, namespace or find_namespace(kube.config))
         replication = Replication(store, Handover(kube, found, report, timeout), Wishes(zone, same_zone, anyway))
         if (tool := find_manager(found.obj)) or dry_run:
+            try:
+                replication.check_server()
+            except (AdoptionError, CommandError, StoreError) as error:  # the changes can be printed without a leader
+                click.echo(f"Warning: {error}\n", err=True)
             click.echo(f"{_COST}\n", err=True)
             click.echo(replication.render_for_git(), nl=False)
             if dry_run:
                 return Exit.OK
             raise AdoptionError(f"{tool} manages {found} and would undo a change: commit the above instead")
         replication.check()
+        replication.check_server()
         click.echo(replication.describe())
         confirm(f"Replicate {found}?", yes)
-        for number in (signal.SIGTERM, signal.SIGHUP):
-            signal.signal(number, signal.default_int_handler)
+        interrupt_on_termination()
         replication.run()
         click.echo("\n".join(replication.summarize()))
     return Exit.OK

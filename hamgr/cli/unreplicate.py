@@ -59,7 +59,7 @@ class Unreplication:
         if self._keep and SUFFIX not in pairing.claim:
             raise AdoptionError(f"{workload} can only use claim {pairing.claims[0]}: a StatefulSet names its claims")
         self._revision, self._before, file = read_configuration(store)
-        self._ids = pairing.list_ids(file)
+        self._ids = pairing.list_ids(file, workload)
         self._after = remove_entries(self._before, self._ids) if self._ids else self._before
         check_file(Change(self._after, f"the cluster file without {pairing.clone}"))
 
@@ -79,6 +79,7 @@ class Unreplication:
             self._handover.require_unreserved_claims()
         if self._ids:
             require_ours(self._store)
+            self._pair.require_no_fence()
             if any(leaf.maintenance or not leaf.managed for leaf in self._pair.list_servers(published(self._store))):
                 raise AdoptionError(
                     f"hamgr may not stop {self._pairing.clone}: run `hamgr manage` or `maintenance off`"
@@ -110,6 +111,7 @@ class Unreplication:
             raise AdoptionError(
                 f"the pair is stopped, but its last primary {known}, so claim {pairing.claims[self._keep]} may lack "
                 f"writes. Run `hamgr replicate {self._workload}` to start the pair again"
+                + ("" if primary is None else f", or go on with --keep {primary}")
             )
         if pair.find(PVC, pairing.claims[1 - self._keep]):
             state = None if recorded is None else marks.STALE  # nothing is copied before the first promotion
@@ -154,7 +156,7 @@ class Unreplication:
         for patch in filter(None, map(workload.restore_service, services)):
             patch.apply(self._kube)
         if mode == marks.ADOPTED:
-            Adoption(self._store, handover, "").run()
+            Adoption(self._store, handover, "", self._pairing.login).run()
         else:
             if is_adopted(workload.obj):
                 handover.stop_own_pod()  # a Deployment would start its next pod beside one that is terminating

@@ -20,6 +20,8 @@ from hamgr.executor.replicas import REPLICA_STATE, STATE, ReplicaState, ReplicaS
 __all__ = [
     "AILING",
     "ALONE",
+    "CANNOT_INITIALIZE",
+    "CHECK_SINGLE",
     "CHECK_SWITCHOVER",
     "ENDED_SESSIONS",
     "EXPOSED",
@@ -119,6 +121,10 @@ PREFIXES = (
 )
 FIT = 100
 """The promotion score from which a replica has all that was acknowledged, as far as it can tell by itself."""
+CANNOT_INITIALIZE = "cannot initialize the set"
+"""How an agent begins the refusal of a set's first promotion, if waiting does not help."""
+CHECK_SINGLE = "check-single"
+"""The action that checks a single server on whose disk a set is to begin. If it is OK, its reason has warnings."""
 CHECK_SWITCHOVER, SUCCESSOR = "check-switchover", "successor"
 """An optional action of the promoted instance, and the key in its meta that names the instance to be promoted. It
 changes nothing. Any result but OK refuses the switchover."""

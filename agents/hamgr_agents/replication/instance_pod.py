@@ -93,9 +93,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     made = copy.deepcopy(dict(template))
     spec = made["spec"]
     main = _container(spec, server.container)
-    _refuse_bitnami(main)
-    data, _ = _data(spec, main)
-    _refuse_init_file(main)
+    data = find_data_directory(spec, server.container)
     arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
     arguments += (f"{_REPORT_USER}{server.replica.user}",)
     if server.tls:
@@ -167,6 +165,15 @@ def data_claim(spec: Mapping[str, Any], container: str) -> str:
     Raises TemplateError.
     """
     return _data(spec, _container(spec, container))[1]
+
+
+def find_data_directory(spec: Mapping[str, Any], container: str) -> str:
+    """Return the server's data directory. Raises TemplateError, also if no instance could run this container."""
+    main = _container(spec, container)
+    _refuse_bitnami(main)
+    data, _ = _data(spec, main)
+    _refuse_init_file(main)
+    return data
 
 
 def certificates_of(pod: Mapping[str, Any]) -> str:

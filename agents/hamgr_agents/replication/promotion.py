@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from hamgr.executor.ended_sessions import EndedSessions
 from hamgr.executor.old_primary import name_failover
-from hamgr.executor.sets import ENDED_SESSIONS
+from hamgr.executor.sets import CANNOT_INITIALIZE, ENDED_SESSIONS
 from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.continuity import explain, find_break, note_reset, why_position_is_unreliable
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once, left
@@ -115,7 +115,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             if accepted_by or begins:
                 check_mark(session)
             if begins and not accepted_by and (why := why_unfit(session)):
-                raise Refused(f"cannot initialize the set: {why}")
+                raise Refused(f"{CANNOT_INITIALIZE}: {why}")
             if record.master is None and not accepted_by:
                 _refuse_as_former_replica(group, look(session))
             if record.is_guess and master is not None and not accepted_by:
@@ -123,7 +123,7 @@ def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *,
             if master == group.me and not accepted_by:
                 _compare(group, record, look(session))
                 if record.anew and (unapplied := _apply_all(group, session, until)):  # on a snapshot of a replica
-                    raise Refused(f"cannot initialize the set: {unapplied}. To accept the loss: {group.loss_order}")
+                    raise Refused(f"{CANNOT_INITIALIZE}: {unapplied}. To accept the loss: {group.loss_order}")
                 _note_ceilings(group, record, look(session))
                 return _go_on(group, session, record)
             last = None if asked is None else asked.result()

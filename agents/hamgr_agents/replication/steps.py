@@ -293,11 +293,15 @@ def why_unfit(session: Session) -> str:
     seen = look(session)
     if not seen.is_member and (why := why_unsupported(seen.version)):  # a member's set has only lost its record
         return why
+    return why_misconfigured(session, PurePosixPath(str(session.one("SELECT @@init_file"))).parent)
+
+
+def why_misconfigured(session: Session, expected: PurePosixPath) -> str:
+    """Return the setting that no set can work with, or "". expected: where the pod's scripts look for the data."""
     if why := why_binlog_is_incomplete(session) or why_log_index_is_unsafe(session):
         return why
-    data, init_file = (PurePosixPath(str(path)) for path in session.rows("SELECT @@datadir, @@init_file")[0])
-    if data != init_file.parent:  # which is where the pod's scripts look
-        return f"its data is in {data}, not in {init_file.parent}: set --datadir in the container's arguments"
+    if (data := PurePosixPath(str(session.one("SELECT @@datadir")))) != expected:
+        return f"its data is in {data}, not in {expected}: set --datadir in the container's arguments"
     return ""
 
 

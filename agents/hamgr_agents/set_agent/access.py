@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from math import inf
 
-from hamgr.executor.agent import ActionContext
+from hamgr.executor.agent import PREVIEW, ActionContext
 from hamgr.executor.sets import STOPPED
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
 from hamgr.kube.objects import LABEL_CLUSTER, LABEL_INSTANCE, LABEL_RESOURCE, POD, Obj, is_terminating
@@ -138,6 +138,8 @@ class SetAccess(MariaDbAgent):
 
     def secret_value(self, ctx: ActionContext, secret: str, key: str) -> str:
         """As it was in the last seconds, since a set asks each second; or before the API server went away."""
+        if ctx.meta.get(PREVIEW) == "true":  # the user may just have corrected it
+            return super().secret_value(ctx, secret, key)
         where = (ctx.text("namespace"), secret, key)
         with self._guard:
             known = self._passwords.get(where)

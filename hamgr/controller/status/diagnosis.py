@@ -25,6 +25,7 @@ from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.executor.agent import CHECK_START, GLOBALLY_UNIQUE, PREVIEW
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.operations import Op
+from hamgr.executor.sets import CHECK_SINGLE
 from hamgr.kube.errors import Conflict
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD
@@ -116,6 +117,12 @@ class Doctor:
             if (result := self.parts.executor.look(op).result()).rc is not Ocf.OK:
                 text = f"{name} could not start: {result.reason}. Correct the template, or the policy or quota"
                 yield Finding("start-impossible", text, resource=name)
+            if number_of(name) == 0 and CHECK_SINGLE in self.parts.agents.get(agent).other_actions():
+                result = self.parts.executor.look(replace(op, task=CHECK_SINGLE)).result()
+                if result.reason:
+                    yield Finding(
+                        "agent-note" if result.rc is Ocf.OK else "not-replicable", result.reason, resource=name
+                    )
 
 
 def _fails_doctor(code: Code) -> bool:

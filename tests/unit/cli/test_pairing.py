@@ -6,7 +6,8 @@ from types import SimpleNamespace
 import pytest
 from hamgr_sandbox.plain_workloads import make_deployment
 
-from hamgr.adoption.pairing import ANNOTATION_COPY, MEMBER, PLAIN, STALE, Pairing, explain_copy
+from hamgr.adoption.pairing import ADOPTED, ANNOTATION_COPY, MEMBER, PLAIN, STALE, Pairing, explain_copy
+from hamgr.adoption.resources import add_group
 from hamgr.adoption.second_disk import choose_node
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.cli.change import Change, check_file
@@ -33,15 +34,41 @@ def make_workload(kind=DEPLOYMENT):
 )
 def test_instance_0_keeps_the_claim_and_instance_1_gets_its_own(kind, claims):
     workload = make_workload(kind)
-    pairing = Pairing.plan(workload, PLAIN)
-    text = pairing.add_set(EMPTY, check_file(Change(EMPTY, "")), workload, ["db", "db-internal"], {})
+    pairing = Pairing.plan(workload, PLAIN, check_file(Change(EMPTY, "")))
+    text = pairing.add_set(EMPTY, check_file(Change(EMPTY, "")), workload, ["db", "db-internal"])
     file = check_file(Change(text, ""))
     primitives, lent = Configured.of(file.to_cib()).primitives, {("shop", str(workload)): workload.obj}
     assert pairing.claims == claims
     for number, claim in enumerate(claims):
         for name in ("db-data", "db-db"):
             assert claims_used(primitives[f"{name}:{number}"], lent, file.agents) == (("shop", claim),)
-    assert remove_entries(text, pairing.list_ids(file)) == EMPTY
+    assert remove_entries(text, pairing.list_ids(file, workload)) == EMPTY
+
+
+def test_resources_whose_names_only_begin_like_the_pairs_are_not_its_parts():
+    pairing = Pairing(PLAIN, "db", "data")
+    assert all(map(pairing.has_part, ("db-set", "db-db:1", "db-data:0", "db-writes-2")))
+    assert not any(map(pairing.has_part, ("db", "db2-db:0", "db-2-set", "db-writes-log", "db/deployment/shop")))
+
+
+def test_workloads_of_one_name_in_two_namespaces_get_separate_sets():
+    shop, blog, empty = make_workload(), make_workload(), check_file(Change(EMPTY, ""))
+    blog.obj["metadata"]["namespace"] = "blog"
+    first = Pairing.plan(shop, PLAIN, empty)
+    file = check_file(Change(text := first.add_set(EMPTY, empty, shop, ["db"]), ""))
+    second = Pairing.plan(blog, PLAIN, file)
+    file = check_file(Change(both := second.add_set(text, file, blog, ["db"]), ""))
+    assert remove_entries(both, second.list_ids(file, blog)) == text
+    with pytest.raises(AdoptionError, match="does not run"):
+        first.list_ids(file, blog)
+
+
+def test_the_login_of_an_adopted_server_outlasts_its_entry_in_the_cluster_file():
+    workload, empty = make_workload(), check_file(Change(EMPTY, ""))
+    adopted = add_group(EMPTY, empty, workload, [], "mariadb", login={"user": "keeper", "secret": "keeper"})
+    planned = Pairing.plan(workload, ADOPTED, check_file(Change(adopted, "")))
+    workload.obj["metadata"] |= planned.record_on(workload).body["metadata"]
+    assert "user: keeper" in Pairing.read(workload).add_set(EMPTY, empty, workload, [])
 
 
 @pytest.mark.parametrize(("state", "advice"), [(MEMBER, "hamgr unreplicate"), (STALE, "lacks later writes")])
