@@ -306,6 +306,10 @@ BLOCKS_FAILOVER = frozenset(name for name, code in codes.CODES.items() if code.a
 VERDICTS = ("OK", "WARN", "CRIT")  # in words
 
 
+MOVES_AWAY, PROMOTES_REPLICA = "it moves to another zone", "a replica is promoted"
+"""How those effects of a zone's loss begin that also need the database's verdict to be yes."""
+
+
 @dataclass(frozen=True, slots=True)
 class ZoneStatus:
     """What the loss of a zone would do. A single database without an effect stays down if it runs there."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from hamgr.api.status import Finding
 from hamgr.doctor.etcd import locate_member
@@ -34,15 +34,29 @@ def _check_nodes_for_etcd(facts: Facts) -> Iterator[Finding]:
         yield Finding("etcd-few-members", text)
 
 
+class Quorum:
+    """Where etcd's members serve now. A member whose node is unknown is taken to survive any loss."""
+
+    def __init__(self, facts: Facts) -> None:
+        endpoints = facts.etcd.endpoints if facts.etcd and not facts.is_light else ()
+        places = (locate_member(each, facts.cache) for each in endpoints if each not in facts.etcd_down)
+        self.size = len(endpoints)
+        self._serving = [node for node in places if node is not None and node not in facts.judge.down]
+
+    def count_survivors(self, lost: Collection[str] = ()) -> int:
+        return sum(node not in lost for node in self._serving)
+
+    def dies_with(self, nodes: Collection[str]) -> bool:
+        return (left := self.count_survivors(nodes)) < len(self._serving) and left <= self.size // 2
+
+
 def _check_quorum(facts: Facts) -> Iterator[Finding]:
-    """A member whose node is unknown is taken to survive."""
-    endpoints = facts.etcd.endpoints if facts.etcd else ()
-    places = {each: locate_member(each, facts.cache) for each in endpoints if each not in facts.etcd_down}
-    serving = [node for node in places.values() if node is not None and node not in facts.judge.down]
-    for subject in (each for each in facts.subjects if each.node and each.node in serving):
-        if (left := len(serving) - serving.count(subject.node)) <= len(endpoints) // 2:
+    quorum = Quorum(facts)
+    for subject in facts.subjects:
+        if subject.node and quorum.dies_with([subject.node]):
+            left = quorum.count_survivors([subject.node])
             text = (
-                f"{subject.id} cannot fail over: without {subject.node}, etcd would have {left} of {len(endpoints)} "
+                f"{subject.id} cannot fail over: without {subject.node}, etcd would have {left} of {quorum.size} "
                 "members and lose its quorum. Run three healthy members on three nodes, or use profile=light"
             )
             yield Finding("etcd-dies-with-node", text, resource=subject.id, node=subject.node)

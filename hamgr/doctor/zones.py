@@ -6,18 +6,18 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from hamgr.api.status import Finding, ZoneStatus, some_of
+from hamgr.api.status import MOVES_AWAY, PROMOTES_REPLICA, Finding, ZoneStatus, some_of
 from hamgr.cib.instances import base_of
 from hamgr.cluster.isolation import promotes_on_proof
 from hamgr.cluster.tree import values_of
-from hamgr.doctor.etcd import locate_member
+from hamgr.doctor.casualties import Quorum
 from hamgr.doctor.facts import Facts
-from hamgr.doctor.subject import Subject
+from hamgr.doctor.subject import Subject, group_by_id
 from hamgr.kube.affinity import why_not_for_volume
 from hamgr.kube.nodes import ZONE
 from hamgr.kube.objects import NODE, Obj, labels_of, name_of
 
-_THREE_ZONES = "Spread etcd's members and hamgrd over three zones"
+_THREE_ZONES = "Spread etcd's members and hamgrd over three zones, and keep all of them running"
 
 
 class _Effect(NamedTuple):
@@ -30,30 +30,36 @@ class _Effect(NamedTuple):
 class _Zone:
     def __init__(self, facts: Facts, name: str, nodes: Collection[str]) -> None:
         self.name, self.nodes, self._facts = name, frozenset(nodes), facts
-        self.members = sorted(self.nodes.intersection(node.name for node in facts.cib.nodes))
+        self._lost, usable = self.nodes.union(facts.judge.down), {node.name for node in facts.cib.nodes}
+        self.members = sorted(self.nodes & usable)
         self.stops_hamgr = self._explain_stop()
-        self._outside = {name_of(node): node for node in facts.cache.list(NODE) if name_of(node) not in self.nodes}
+        self._holds_fences = 2 * len(self._lost & usable) > len(usable)
+        self._outside = {name_of(node): node for node in facts.cache.list(NODE) if name_of(node) not in self._lost}
+        self._usable_outside = usable.intersection(self._outside)
         self._may_leave: dict[str, bool] = {}  # by a volume's node affinity
 
     def _explain_stop(self) -> str:
-        """A member whose node is unknown is taken to survive."""
-        facts = self._facts
-        endpoints = facts.etcd.endpoints if facts.etcd and not facts.is_light else ()
-        inside = sum(locate_member(each, facts.cache) in self.nodes for each in endpoints)
-        if inside and len(endpoints) - inside <= len(endpoints) // 2:
-            return f"etcd would lose {inside} of its {len(endpoints)} members, and its quorum"
-        return "no hamgrd would be left" if facts.members and self.nodes.issuperset(facts.members) else ""
+        quorum, daemons = Quorum(self._facts), self._facts.members
+        if quorum.dies_with(self.nodes):
+            serving = quorum.count_survivors()
+            inside = serving - quorum.count_survivors(self.nodes)
+            down = f" with {quorum.size - serving} down already" if serving < quorum.size else ""
+            return f"etcd would lose {inside} of its {quorum.size} members{down}, and its quorum"
+        return "no hamgrd would be left" if daemons and self._lost.issuperset(daemons) else ""
 
-    def judge_single(self, subject: Subject) -> str:
-        """Return how a database in this zone would move to another; empty: it would not."""
-        volumes = list(subject.volumes.values())
-        if self.stops_hamgr or not all(map(self._can_leave, volumes)):
+    def judge_move(self, pods: Sequence[Subject]) -> str:
+        """Return how a database's pods in this zone would move to another; empty: none would."""
+        if self.stops_hamgr or not (moving := sum(map(self._can_move, pods))):
             return ""
-        if not self._facts.judge.forecast.place(subject.pod, volumes, "", self._outside).fitting:
-            return ""
-        is_held = 2 * len(self.members) > len(self._facts.cib.nodes)
-        when = "after `hamgr fence NODE`, since most nodes would be lost" if is_held else "once its disk is detached"
-        return f"it moves to another zone {when}"
+        held = "after `hamgr fence NODE`, since most nodes would be lost"
+        rest = "" if moving == len(pods) else ", but for some pods that no other zone can run"
+        return f"{MOVES_AWAY} {held if self._holds_fences else 'once its disk is detached'}{rest}"
+
+    def _can_move(self, subject: Subject) -> bool:
+        volumes, nodes = list(subject.volumes.values()), self._outside if subject.workload else self._usable_outside
+        if not all(map(self._can_leave, volumes)):
+            return False
+        return bool(self._facts.judge.forecast.place(subject.pod, volumes, "", nodes).fitting)
 
     def _can_leave(self, pv: Obj) -> bool:
         if (key := str(pv["spec"].get("nodeAffinity"))) not in self._may_leave:
@@ -73,7 +79,7 @@ class _Zone:
                 return _Effect("writes stop, because they wait for a replica", remedy)
             return _Effect("it keeps serving, without a replica")
         if len(lost) == len(replicas):
-            return _Effect("it stays down, because no replica runs in another zone")
+            return _Effect(self.judge_move([primary]) or "it stays down, because no replica runs in another zone")
         if self.stops_hamgr:
             return _Effect(f"writes stop, because {self.stops_hamgr}", _THREE_ZONES)
         if values.get("failover") == "disk":
@@ -83,7 +89,7 @@ class _Zone:
         if lost or not promotes_on_proof(primitive):
             remedy = "Run one instance in each zone" if lost else "Set `promote_after: replication-proof`"
             return _Effect("writes stop until its nodes are fenced, and a lost zone may detach no disk", remedy)
-        return _Effect("a replica is promoted")
+        return _Effect(PROMOTES_REPLICA)
 
 
 def describe_zones(facts: Facts) -> tuple[ZoneStatus, ...]:
@@ -93,7 +99,7 @@ def describe_zones(facts: Facts) -> tuple[ZoneStatus, ...]:
 def _describe_zone(facts: Facts, zone: _Zone) -> ZoneStatus:
     effects = {base_of(primary.id): zone.judge_set(primary, replicas).text for primary, replicas in _list_sets(facts)}
     singles = [each for each in facts.subjects if each.node in zone.nodes and base_of(each.id) not in effects]
-    effects |= {each.id: text for each in singles if (text := zone.judge_single(each))}
+    effects |= {name: text for name, pods in group_by_id(singles).items() if (text := zone.judge_move(pods))}
     return ZoneStatus(zone.name, tuple(sorted(zone.nodes)), zone.stops_hamgr, effects)
 
 
@@ -107,8 +113,8 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
         used = [zone for zone in zones if any(each.node in zone.nodes for each in (primary, *replicas))]
         if len(used) == 1 and replicas:
             text = (
-                f"all instances of {clone} are in zone {used[0].name}, so it stays down if that zone is lost. A disk "
-                "cannot change its zone: give a replica a new claim (docs/replication.md#zones)"
+                f"all instances of {clone} are in zone {used[0].name}, so no replica survives its loss. A zonal disk "
+                "cannot move: give a replica a new claim (docs/replication.md#zones)"
             )
             yield Finding("set-in-one-zone", text, resource=clone)
         for zone in used if len(used) > 1 else ():

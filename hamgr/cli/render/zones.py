@@ -4,27 +4,43 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from hamgr.api.status import CLIENTS, DISK, StatusDoc, ZoneStatus, some_of
+from hamgr.api.codes import NO, YES
+from hamgr.api.status import CLIENTS, DISK, MOVES_AWAY, PROMOTES_REPLICA, StatusDoc, ZoneStatus, some_of
+from hamgr.api.verdict import Verdict, Verdicts
 from hamgr.cib.instances import base_of
 
 
 def judge_zone_losses(status: StatusDoc) -> dict[str, dict[str, str]]:
     """Return the effect of each zone's loss, by workload, pod resource or a set's primitive."""
+    judge = Verdicts(status)
     places = {each.id: set(each.nodes) for each in status.protected}
-    for leaf in status.leaves():
+    verdicts = {each.id: judge.judge_workload(each) for each in status.protected}
+    for top, leaf in ((top, leaf) for top in status.resources for leaf in top.leaves()):
         if leaf.agent.startswith("hamgr:") and leaf.purpose not in (DISK, CLIENTS):
-            is_set = any(base_of(leaf.id) in zone.effects for zone in status.zones)
-            places.setdefault(base_of(leaf.id) if is_set else leaf.id, set()).update(leaf.nodes)
-    running = ((name, nodes) for name, nodes in places.items() if nodes and status.zones)
-    return {name: {zone.name: _explain(zone, name, nodes) for zone in status.zones} for name, nodes in running}
+            name = base_of(leaf.id) if any(base_of(leaf.id) in zone.effects for zone in status.zones) else leaf.id
+            places.setdefault(name, set()).update(leaf.nodes)
+            verdicts[name] = judge.judge_resource(top)
+    return {
+        name: {zone.name: _explain(zone, name, nodes, verdicts[name]) for zone in status.zones}
+        for name, nodes in places.items()
+        if nodes and status.zones
+    }
 
 
-def _explain(zone: ZoneStatus, name: str, nodes: set[str]) -> str:
-    if name in zone.effects:
-        return zone.effects[name]
+def _explain(zone: ZoneStatus, name: str, nodes: set[str], verdict: Verdict) -> str:
+    cause = zone.stops_hamgr or "no other zone can run it"
+    if effect := zone.effects.get(name, ""):
+        if verdict.answer == YES or not effect.startswith((MOVES_AWAY, PROMOTES_REPLICA)):
+            return effect
+        if verdict.answer != NO:
+            return f"{effect}; can fail over: {verdict}"
+        cause = f"it cannot fail over ({verdict.reasons[0].code})"
+    if effect == PROMOTES_REPLICA:
+        return f"writes may stop, because {cause}"
     if nodes.isdisjoint(zone.nodes):
         return f"it keeps serving, but cannot fail over: {zone.stops_hamgr}" if zone.stops_hamgr else "it keeps serving"
-    return f"it stays down until the zone returns, because {zone.stops_hamgr or 'no other zone can run it'}"
+    who = "it" if nodes.issubset(zone.nodes) else "its pods in other zones keep running, and each pod there"
+    return f"{who} stays down until the zone returns, because {cause}"
 
 
 def explain_zone_losses(status: StatusDoc, names: Collection[str] | None = None) -> Iterator[str]:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from fixtures.checked_world import ADOPTED_MODE, PROTECTED_MODE, CheckedWorld
 
-from hamgr.api.status import StatusDoc
+from hamgr.api.status import Finding, StatusDoc, WorkloadStatus, ZoneStatus
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.lost_zones import list_lost_zones
 from hamgr.cli.render.zones import explain_zone_losses, judge_zone_losses
@@ -103,3 +103,39 @@ def test_without_the_store_a_lost_zone_is_found_by_the_leases_of_its_nodes():
 
     assert find(40, 10, 15) == ["Zone b is lost, with n2, n3."]
     assert not find(40, 10, 35)
+
+
+def test_an_etcd_member_that_is_down_does_not_count_as_surviving_a_zone():
+    facts = collect_pair("abc", "123")
+    for degraded in (replace(facts, etcd_down=[facts.etcd.endpoints[1]]), collect_pair("abc", "123", down=["n2"])):
+        first, second, _ = describe_zones(degraded)
+        assert first.effects["mariadb"].startswith("writes stop, because etcd")
+        assert not second.stops_hamgr
+
+
+def test_a_node_that_is_down_counts_towards_the_majority_that_holds_fences():
+    world = make_world(PROTECTED_MODE, "abc", etcd="")
+    world.down = {"n3"}
+    assert "most nodes" in judge_zone_losses(world.start().settle())[world.name]["a"]
+
+
+@pytest.mark.parametrize("mode", [PROTECTED_MODE, ADOPTED_MODE])
+@pytest.mark.parametrize(
+    ("code", "ending"), [("unstartable", "cannot fail over (unstartable)"), ("no-room", "after a wait (no-room)")]
+)
+def test_the_forecast_for_a_zone_promises_no_more_than_the_verdict(mode, code, ending):
+    world = make_world(mode, "abc")
+    status = world.start().settle().with_more([Finding(code, "an obstacle", resource=world.name)])
+    effects = judge_zone_losses(status)[world.name]
+    assert effects["a"].endswith(ending)
+    assert effects["b"] == "it keeps serving"
+
+
+def test_a_stateful_set_keeps_its_pods_in_other_zones():
+    workload = WorkloadStatus("default/statefulset/db", 2, ("db-0", "db-1"), {"db-0": "n1", "db-1": "n2"})
+    status = StatusDoc("", protected=(workload,), zones=(ZoneStatus("a", ("n1",)), ZoneStatus("b", ("n2",))))
+    assert judge_zone_losses(status)[workload.id]["a"].startswith("its pods in other zones keep running")
+
+
+def test_a_pair_in_one_zone_moves_if_its_disks_have_no_zone():
+    assert describe_zones(collect_pair("aba", ""))[0].effects["mariadb"].startswith("it moves to another zone")
