@@ -75,17 +75,18 @@ def doctor(ctx: click.Context, file: Path | None, output: str) -> int:
         status = StatusDoc("") if file else fetch_checked(store)
     if own := rehearse_as_caller(target(ctx), diagnosis.findings):
         diagnosis = Diagnosis((*diagnosis.checks, CheckResult(BY_CALLER, tuple(map(_grade, own)))))
-    verdicts = dict(Verdicts(status.with_more(each for each in diagnosis.findings if each.resource)).judge_all())
+    checked = status.with_more(each for each in diagnosis.findings if each.resource)
+    verdicts = dict(Verdicts(checked).judge_all())
     if not file:
         state = _check_state(status, (verdict for _, verdict in Verdicts(status).judge_all()), diagnosis)
         diagnosis = Diagnosis((*diagnosis.checks, state))
     if output != TEXT:
         failover = {name: verdict.to_value() for name, verdict in verdicts.items()}
         document = {"passed": diagnosis.passed, **to_value(diagnosis), "failover": failover}
-        click.echo(as_document(document | {"zones": judge_zone_losses(status)}, output))
+        click.echo(as_document(document | {"zones": judge_zone_losses(checked)}, output))
     else:
         click.echo(
-            "\n".join([render_diagnosis(diagnosis), "", *explain_zone_losses(status), *_render_verdicts(verdicts)])
+            "\n".join([render_diagnosis(diagnosis), "", *explain_zone_losses(checked), *_render_verdicts(verdicts)])
         )
         click.echo("No check found an obstacle to a failover." if diagnosis.passed else _FAILED)
         if not (file or status.protected or any(leaf.id != "fencing" for leaf in status.leaves())):

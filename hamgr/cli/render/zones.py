@@ -15,7 +15,7 @@ def judge_zone_losses(status: StatusDoc) -> dict[str, dict[str, str]]:
     judge = Verdicts(status)
     places = {each.id: set(each.nodes) for each in status.protected}
     verdicts = {each.id: judge.judge_workload(each) for each in status.protected}
-    for top, leaf in ((top, leaf) for top in status.resources for leaf in top.leaves()):
+    for top, leaf in ((each, part) for each in status.resources for part in each.leaves()):
         if leaf.agent.startswith("hamgr:") and leaf.purpose not in (DISK, CLIENTS):
             name = base_of(leaf.id) if any(base_of(leaf.id) in zone.effects for zone in status.zones) else leaf.id
             places.setdefault(name, set()).update(leaf.nodes)
