@@ -59,7 +59,13 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
                 f"advance: hamgrd may not create pods in namespace {workload.namespace}"
             )
             yield Finding(NOT_REHEARSED, text, resource=name)
-        elif not fits_quota(error.message, sum(not is_terminating(each) for each in workload.pods[:1])):
+        elif fits_quota(error.message, sum(not is_terminating(each) for each in workload.pods[:1])):
+            text = (
+                f"the next pod of {name} fits a ResourceQuota only once the old pod is gone. Another pod could take "
+                "that room first, and further quotas are not checked"
+            )
+            yield Finding(UNSURE, text, resource=name)
+        else:
             yield _report_refusal(kube, workload, error)
     if unread:
         text = f"{some_of(unread)}, which the next pod of {name} needs, is not checked: hamgrd may not read it"

@@ -42,7 +42,7 @@ def world():
             400, 'admission webhook "w" denied the request: only controllers', ["rehearsal-unsure"], id="hook"
         ),
         pytest.param(409, 'pods "db-1" already exists', [], id="name of the old pod"),
-        pytest.param(403, QUOTA.format(1), [], id="quota of the old pod"),
+        pytest.param(403, QUOTA.format(1), ["rehearsal-unsure"], id="quota of the old pod"),
         pytest.param(0, "did not answer within 5 s", ["rehearsal-unsure"], id="timeout"),
         pytest.param(500, "failed calling webhook: connection refused", ["rehearsal-unsure"], id="failing webhook"),
         pytest.param(403, NO_RIGHT, ["not-rehearsed"], id="no right"),
