@@ -534,7 +534,7 @@ def _fence_steps(fence: FenceStatus) -> Iterator[_Happened]:
             text = f"{fence.target} cannot write any more: {fence.proof}"
             if fence.level == "volume" and (fence.skipped or fence.harmless):
                 text = step.detail.removeprefix("PROVED: ")  # it names the disks
-            elif fence.level == "volume" and fence.workloads:
+            elif fence.level == "volume" and set(fence.workloads) - {fence.target}:
                 text = f"{fence.target} cannot write any more for {some_of(fence.workloads)}: {fence.proof}"
             yield _Happened(began + step.at_s, "fence" if fence.skipped and fence.harmless else "proved", text)
     if fence.outcome in ("failed", "superseded") and fence.took_s is not None:

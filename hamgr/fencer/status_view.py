@@ -34,7 +34,7 @@ def as_status(record: FenceRecord, *, all_proofs: bool = False) -> FenceStatus:
     last_failure = record.tried[-1] if record.tried and record.outcome is Outcome.FAILED else None
     return FenceStatus(
         id=record.id,
-        target=record.target.node if record.target.pods is None else ", ".join(_told(record)),
+        target=name_target(record),
         outcome=record.outcome,
         action=record.level.action if spec_of(record).switches_off else "release",
         level=record.level.level,
@@ -94,9 +94,12 @@ def _entered(step: StepTime, record: FenceRecord) -> str:
     return PHASES.get(step.phase, step.phase)
 
 
-def _told(record: FenceRecord) -> list[str]:
-    pods = [f"{namespace}/{name}" for namespace, name in record.target.pods or ()]
-    return pods or [each.name for each in record.target.protected]
+def name_target(record: FenceRecord) -> str:
+    """Return the node, the pods, or else the workloads whose pods were gone before the fence."""
+    if record.target.pods is None:
+        return record.target.node
+    pods = [f"{namespace}/{name}" for namespace, name in record.target.pods]
+    return ", ".join(pods or [each.name for each in record.target.protected])
 
 
 def _time_of_day(seconds: float) -> str:

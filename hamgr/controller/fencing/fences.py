@@ -24,6 +24,7 @@ from hamgr.fencer.machine import before_switching_off
 from hamgr.fencer.plan import Plan
 from hamgr.fencer.reasons import Reason
 from hamgr.fencer.records import Confirmation, FenceRecord, Outcome, Target
+from hamgr.fencer.status_view import name_target
 from hamgr.fencer.topology import Delay, FencingConfig, LevelConfig
 
 log = structlog.get_logger(__name__)
@@ -283,10 +284,9 @@ class Fences:
         node, pods = record.target.node, record.target.pods
         if pods is None:
             return Ended(node, node, None, record.outcome)
-        told = ", ".join(f"{namespace}/{name}" for namespace, name in pods)
         whose = {(pod.namespace, pod.name): pod.resource for pod in record.pods}
         instances = tuple(whose.get(pod) or pod[1].removesuffix(f"-{node}") for pod in pods)
-        return Ended(told, node, () if record.target.protected else instances, record.outcome)
+        return Ended(name_target(record), node, () if record.target.protected else instances, record.outcome)
 
     def cleared(self, node: str) -> bool:
         """Whether a fenced node was seen to be back, rid of what it was fenced for."""
