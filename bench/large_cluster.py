@@ -1,6 +1,9 @@
 """The leader's cost and a host crash, with one protected workload and with a thousand on 500 nodes.
 
 python bench/large_cluster.py [--workloads 1000] [--nodes 500] [--pods 5000] [--seconds 40] [--crashes 1]
+
+Exit code 1: a write was lost, the load cost the leader its lead, the leader needs more than a quarter of a core, or the
+load adds more than 10 s to a crash.
 """
 
 from __future__ import annotations
@@ -35,6 +38,8 @@ from hamgr.cli.published import PublishedStore
 from hamgr.kube.nodes import taints
 from hamgr.kube.objects import CONFIG_MAP, NODE, POD
 from hamgr.kube.pods import is_ready, node_of
+
+_MOST_CPU, _MOST_ADDED_S = 0.25, 10.0
 
 
 def read_status(sandbox: Sandbox) -> StatusDoc:
@@ -108,18 +113,21 @@ def crash(sandbox: Sandbox, workloads: int) -> float:
     new = wait_for(lambda: (node := find_host(sandbox)) != host and node, "the ready replacement")
     if not kvapp.audit(kv_log(sandbox, new, "data-real"), client.acknowledged()).clean:
         sys.exit("large_cluster: an acknowledged write was lost")
-    print(f"{workloads} workloads: a crash costs {outage_s:.1f} s", flush=True)
+    spent = "".join(re.findall(r"spent +(.*)", run_plugin(sandbox, "incident", check=False)))
+    print(f"{workloads} workloads: a crash costs {outage_s:.1f} s ({spent})", flush=True)
     sandbox.start(host)
     return outage_s
 
 
 def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
-    install_chart(sandbox, "--set=etcd.size=1Gi,protectAllNamespaces=true")
+    install_chart(sandbox, "--set=etcd.size=1Gi,protectAllNamespaces=true", "--wait")
+    sandbox.storage.slow("detach", 5.0)
+    sandbox.storage.slow("attach", 5.0)  # hamgr times the first attach, so every crash gets the wait for slow storage
     apply_objects(sandbox, make_deployment("real"))
     wait_for(lambda: find_host(sandbox) and run_plugin(sandbox, "protect", "deployment/real", "--yes"), "protect")
-    sandbox.storage.slow("detach", 5.0)
-    sandbox.storage.slow("attach", 5.0)
     alone_s = median(crash(sandbox, 1) for _ in range(options.crashes))
+    await_rest(sandbox, 1)
+    term = read_status(sandbox).token
     with FakeLoad(sandbox) as load:
         load.add_nodes(options.nodes - len(sandbox.node_names))
         time.sleep(3)  # pods on a node that the controllers have not seen yet are collected as orphans
@@ -132,8 +140,13 @@ def compare(sandbox: Sandbox, options: argparse.Namespace) -> None:
         began = time.monotonic()
         lines = run_plugin(sandbox, "doctor", check=False).splitlines()
         print(f"the doctor takes {time.monotonic() - began:.1f} s, and prints {len(lines)} lines", flush=True)
+        has_kept_lead = read_status(sandbox).token == term
         among_s = median(crash(sandbox, options.workloads) for _ in range(options.crashes))
     print(f"ten times the workloads cost {many / few:.1f} times the CPU; a crash costs {among_s / alone_s:.2f} times")
+    if not has_kept_lead:
+        sys.exit("large_cluster: the leader changed without a fault")
+    if many > _MOST_CPU or among_s > alone_s + _MOST_ADDED_S:
+        sys.exit(f"large_cluster: the limits are {_MOST_CPU:.0%} of a core, and {_MOST_ADDED_S:g} s more for a crash")
 
 
 def main() -> None:

@@ -14,6 +14,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from functools import cache
 
 from hamgr.api import codes
 from hamgr.nesting import load_json
@@ -433,15 +434,16 @@ def failing(fences: Iterable[FenceStatus]) -> list[FenceStatus]:
 
 def as_dict(document: Any) -> dict[str, Any]:
     """The document as plain JSON values. Fields at their default are left out, required ones never."""
+    defaults = _list_defaults(document.__class__)
+    return {name: _plain(value) for name, default in defaults if (value := getattr(document, name)) != default}
+
+
+@cache
+def _list_defaults(kind: type) -> list[tuple[str, Any]]:
+    """That of a required field is MISSING, which equals no value."""
     from dataclasses import fields  # 10 ms, which `hamgr status` can do without
 
-    out: dict[str, Any] = {}
-    for item in fields(document):
-        value = getattr(document, item.name)
-        required = item.default is item.default_factory  # both MISSING
-        if required or value != _default(item):
-            out[item.name] = _plain(value)
-    return out
+    return [(item.name, _default(item)) for item in fields(kind)]
 
 
 def complete(document: Any) -> Any:

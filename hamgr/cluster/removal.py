@@ -46,8 +46,10 @@ def running_on(cib: Cib, node: str, now: int) -> tuple[str, ...]:
     What is being stopped runs, and so may what has to be looked for, though the scheduler knows of neither: it would
     wait for the answer.
     """
+    if not (entries := history.node_state(cib, node).resources):
+        return ()
     found = (rsc.history_id for each in present(cib, now, node).nodes if each.name == node for rsc in each.running)
-    unsure = (entry.id for entry in history.node_state(cib, node).resources if history.is_unsure(entry))
+    unsure = (entry.id for entry in entries if history.is_unsure(entry))
     return tuple(dict.fromkeys((*found, *unsure)))
 
 

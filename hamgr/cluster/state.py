@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from operator import attrgetter, is_
+from operator import attrgetter
 from typing import Any, TypeGuard
 
 import structlog
@@ -19,6 +19,7 @@ from hamgr.cib.typed import checked
 from hamgr.cluster import homes
 from hamgr.cluster.homes import HOMES, Homes
 from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.memo import Memo
 from hamgr.cluster.node_rules import MISMATCH, NodeRule, read_bars
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.records import Records
@@ -129,7 +130,7 @@ class ClusterState:
         self._call_id = 0
         self._transition = 0
         self.cleaned_at = 0  # milliseconds since the epoch: when an operator has last cleaned up everything
-        self._records: tuple[tuple[object, ...], Records] = ((), Records())  # what it was made of, and the result
+        self._records, self._leaving = Records(), Memo[tuple[str, ...]]()
 
     def load(self, snapshot: Snapshot) -> None:
         """Take over what earlier leaders wrote; unreadable entries are named in the log and count as absent."""
@@ -252,19 +253,15 @@ class ClusterState:
     @property
     def records(self) -> Records:
         """An immutable copy: the same object until something changes."""
-        tables = (self._states, self._standing, self._configured)
-        parts = (self._overrides, self._rules, *(x for table in tables for x in (*table, *table.values())))
-        made_of, records = self._records
-        if len(made_of) != len(parts) or not all(map(is_, made_of, parts)):
-            records = Records(
-                dict(self._states), self.memberships, dict(self._configured), self._overrides, self._rules
-            )
-            self._records = parts, records
-        return records
+        now = Records(self._states, self._standing, self._configured, self._overrides, self._rules)
+        if now.overrides is not self._records.overrides or now != self._records:  # most entries are identical
+            self._records = Records(dict(now.states), self.memberships, dict(now.attributes), now.overrides, now.rules)
+        return self._records
 
     def leaving(self, configuration: Cib) -> tuple[str, ...]:
         """The nodes on record that the configuration does not name any more."""
-        return leaving(configuration, self._states.keys() | self._standing.keys())
+        recorded = self._states.keys() | self._standing.keys()
+        return self._leaving.of((configuration.nodes, recorded), lambda: leaving(configuration, recorded))
 
     # --- writing ---------------------------------------------------------------------------------------------------
 

@@ -33,7 +33,7 @@ from hamgr.kube.objects import (
     revision_of,
     uid_of,
 )
-from hamgr.kube.pods import awaits_scheduler, delete_gracefully, is_unbound
+from hamgr.kube.pods import awaits_scheduler, delete_gracefully, is_unbound, list_in
 from hamgr.kube.volumes import attached_pv, claims_of
 
 _WORKERS = 16
@@ -146,8 +146,7 @@ class _Work:
 
         Raises Unavailable when it is to be done again: a stamp is safe to repeat.
         """
-        labelled = self.kube.list(POD.collection(), label_selector=f"{LABEL_CLUSTER}={self.cluster}").items
-        pods = [pod for pod in labelled if namespace_of(pod) in self.namespaces]
+        pods = list_in(self.kube, self.namespaces, label_selector=f"{LABEL_CLUSTER}={self.cluster}")
         for namespace in {namespace for namespace, _ in self.claims} if self.fenced else ():
             pods += [pod for pod in self.kube.list(POD.collection(namespace)).items if uid_of(pod) in self.fenced]
         ours = [(POD, pod) for pod in pods]

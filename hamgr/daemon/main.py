@@ -38,6 +38,7 @@ from hamgr.store.errors import StoreError
 from hamgr.store.format import StoreRetired
 
 _COLLECT_AFTER = (10_000, 3, 3)  # with Python's own 700 objects, one list of pods sets off collections in vain
+_SWITCH_S = 0.001  # after each read or write, a fence waits that long for a thread that computes a status
 
 log = structlog.get_logger(__name__)
 
@@ -125,6 +126,7 @@ def explain(error: Exception, config: Path) -> tuple[str, int]:
 
 def _run(path: Path, settings: Settings) -> int:
     gc.set_threshold(*_COLLECT_AFTER)  # for the imports as well
+    sys.setswitchinterval(_SWITCH_S)
     from hamgr.daemon.wiring import build
 
     heap = Heap()

@@ -68,7 +68,8 @@ class Discovery:
 def discover(kube: Kube, target: Target, cluster: str) -> Discovery:
     """Find the target's pods, volumes and attachments. Raises KubeError."""
     node = see_node(kube, target.node)
-    if is_absent(kube) and not (target.claims or target.patterns or target.pods):
+    has_no_pods = is_absent(kube) or (target.homes is not None and not target.homes)
+    if has_no_pods and not (target.claims or target.patterns or target.pods):
         return Discovery(node)
     if target.protected and target.pods is not None:
         return Discovery(node)  # `hamgr.fencer.protected` finds these pods
@@ -175,10 +176,11 @@ def see_pods(kube: Kube, record: FenceRecord, cluster: str) -> tuple[dict[str, P
 
 
 def _pods_by_name(kube: Kube, record: FenceRecord) -> list[Obj | None]:
-    """What is under the names of the record's pods, as far as it is on that node: one request, however many."""
+    """What is under the names of the record's pods, as far as it is on that node."""
     if len(record.pods) <= _FEW:
         return [pods.find(kube, pod.name, pod.namespace) for pod in record.pods]
-    found = {(namespace_of(pod), name_of(pod)): pod for pod in pods.on_node(kube, record.target.node)}
+    listed = pods.list_in(kube, {pod.namespace for pod in record.pods}, f"spec.nodeName={record.target.node}")
+    found = {(namespace_of(pod), name_of(pod)): pod for pod in listed}
     return [found.get((pod.namespace, pod.name)) for pod in record.pods]
 
 

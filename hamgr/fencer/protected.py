@@ -23,7 +23,7 @@ def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery
     """Add the workloads that this level can fence, and the reasons for skipping the others. Raises KubeError."""
     if not target.protected:
         return found
-    on_node = pods.on_node(kube, target.node)
+    on_node = _list_neighbors(kube, target.node, target.protected)
     disks = find_volumes(kube, target.node, [claim for each in target.protected for claim in each.disks])
     passive = {driver for driver in {disk.driver for disk in disks} if not volumes.attach_required(kube, driver)}
 
@@ -60,7 +60,7 @@ def explain_hold(workload: Protected, node: str, is_node_ready: bool) -> Reason 
 
 def see_arrivals(kube: Kube, record: FenceRecord) -> tuple[ArrivalSeen, ...]:
     """Return the pods on the node that use a fenced workload's claims and are not in the record yet."""
-    on_node = pods.on_node(kube, record.target.node) if record.protected else []
+    on_node = _list_neighbors(kube, record.target.node, record.protected)
     known = {pod.uid for pod in record.pods}
     return tuple(
         ArrivalSeen(_make_ref(pod, workload), _is_foreign(pod, workload))
@@ -68,6 +68,10 @@ def see_arrivals(kube: Kube, record: FenceRecord) -> tuple[ArrivalSeen, ...]:
         for pod in _select_users(on_node, workload)
         if uid_of(pod) not in known
     )
+
+
+def _list_neighbors(kube: Kube, node: str, workloads: Iterable[Protected]) -> list[Obj]:
+    return pods.list_in(kube, {each.namespace for each in workloads}, f"spec.nodeName={node}")
 
 
 def _select_users(on_node: Iterable[Obj], workload: Protected) -> list[Obj]:

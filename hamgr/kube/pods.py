@@ -7,7 +7,7 @@ was removed by force, and says nothing about its processes.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum
@@ -41,6 +41,7 @@ SCHEDULER = "hamgr"
 ADMISSION = "hamgr.io/admission"
 """The annotation of a pod that kube-scheduler binds instead, and the gate that keeps it inert until hamgr asks."""
 
+_FEW_NAMESPACES = 3
 _DEFAULT_GRACE_S = 30
 _FINAL = ("Succeeded", "Failed")
 _BACK_OFF = re.compile(r"back-off (?:(\d+)m)?(\d+)s restarting")  # the kubelet's words, with Go's durations
@@ -393,6 +394,13 @@ def of_resource(kube: Kube, cluster: str, instance: str, namespace: str) -> list
     if (number := number_of(instance)) is not None:
         selector += f",{LABEL_INSTANCE}={number}"
     return kube.list(POD.collection(namespace), label_selector=selector).items
+
+
+def list_in(kube: Kube, namespaces: Collection[str], field_selector: str = "", label_selector: str = "") -> list[Obj]:
+    """Return the pods of these namespaces. An API server may read all pods of a collection to apply a selector."""
+    paths = map(POD.collection, sorted(namespaces) if len(namespaces) <= _FEW_NAMESPACES else [""])
+    lists = (kube.list(path, field_selector=field_selector, label_selector=label_selector) for path in paths)
+    return [pod for each in lists for pod in each.items if namespace_of(pod) in namespaces]
 
 
 def on_node(kube: Kube, node: str, namespace: str = "") -> list[Obj]:

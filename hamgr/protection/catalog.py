@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from math import inf
 
 from hamgr.cluster.memo import Memo
 from hamgr.kube.cache import Cache
@@ -27,6 +30,8 @@ from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, list_
 
 _CONTROLLERS = (DEPLOYMENT, STATEFUL_SET)
 _PROBE_S = 3600.0  # the main cache already tells whether the API server answers
+_FEW = 50
+_PAUSE_PER_WORKLOAD_S = 0.0003  # about six times what a join costs
 
 
 def make_label_cache(kube: Kube) -> Cache:
@@ -42,14 +47,20 @@ class _Index:
 
 
 class Catalog:
-    """May be read from any thread."""
+    """May be read from any thread.
 
-    def __init__(self, cache: Cache, labelled: Cache) -> None:
+    With many workloads it pauses after each join, or a loop over nodes would join again for every change that arrives
+    meanwhile. With 1,000 it is up to 0.3 s behind the caches.
+    """
+
+    def __init__(self, cache: Cache, labelled: Cache, clock: Callable[[], float] = time.monotonic) -> None:
         self.cache = cache
         self._labelled = labelled
         self._lock = threading.Lock()
         self._objects = Memo[list[tuple[Kind, Obj]]]()
-        self._index = Memo[_Index]()
+        self._clock = clock
+        self._index, self._paused_until = _Index(), -inf
+        self._joined: object = None  # the counts of changes that the index has
         self._reusable = Memo[dict[tuple[Kind, str, str], Workload]]()
 
     @property
@@ -85,10 +96,16 @@ class Catalog:
 
     def _read(self) -> _Index:
         with self._lock:
-            labels = self._count_label_changes()
+            if self._clock() < self._paused_until:
+                return self._index
+            may_pause, labels = self.is_complete, self._count_label_changes()
             objects = self._objects.of(labels, self._list_objects)
             others = self.cache.changes(POD, PV, VOLUME_ATTACHMENT) if objects else None
-            return self._index.of((labels, others), lambda: self._join(objects) if objects else _Index())
+            if (labels, others) != self._joined:
+                self._index, self._joined = self._join(objects) if objects else _Index(), (labels, others)
+                if may_pause and len(objects) > _FEW:
+                    self._paused_until = self._clock() + len(objects) * _PAUSE_PER_WORKLOAD_S
+            return self._index
 
     def _join(self, objects: list[tuple[Kind, Obj]]) -> _Index:
         """A workload whose objects are unchanged is reused, with its disks."""

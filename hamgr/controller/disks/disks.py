@@ -91,7 +91,8 @@ class Disks:
         if cache is None:
             return
         disks = self.of(cib, cache)
-        foreign = [pod for pod, _ in findings.foreign_pods(cache.list(POD), disks, self._cluster_name)]
+        pods, pvs, attachments = (cache.list(kind) if disks else [] for kind in (POD, PV, VOLUME_ATTACHMENT))
+        foreign = [pod for pod, _ in findings.foreign_pods(pods, disks, self._cluster_name)]
         for name in self._list_holders(cib) if foreign or any(findings.doomed_disks(disks)) else ():
             own = self.of(cib, cache, (name,))
             found = (*findings.doomed_disks(own), *findings.foreign_users(foreign, own, self._cluster_name))
@@ -100,8 +101,8 @@ class Disks:
         yield from findings.busy_workloads(lent_by, self._workloads.known())
         yield from findings.missing_workloads(lent_by, self._workloads.missing())
         yield from findings.misfit_templates(self.misfits)
-        yield from findings.doubled_disks(disks, cache.list(PV))
-        yield from findings.attached_twice(disks, cache.list(VOLUME_ATTACHMENT))
+        yield from findings.doubled_disks(disks, pvs)
+        yield from findings.attached_twice(disks, attachments)
         yield from findings.shared_disk_findings(self.shared(cib))
 
     def _list_holders(self, cib: Cib) -> list[str]:

@@ -11,13 +11,14 @@ from typing import Any
 import structlog
 
 from hamgr.cluster.membership import NodeView
+from hamgr.controller.nodes.node_index import NodeIndex
 from hamgr.heartbeat.notice import Notice
 from hamgr.kube import nodes as kube_nodes
 from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.kubelets import Kubelets
 from hamgr.kube.nodes import LeaseAges
-from hamgr.kube.objects import LEASE, NODE, labels_of, name_of
+from hamgr.kube.objects import LEASE, NODE
 from hamgr.planner.node_set import Inventory
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES, MemberInfo, Promise, members_of, unknown_member
 from hamgr.store.values import Change, Snapshot
@@ -30,6 +31,7 @@ _RECOVERS_S = 25.0  # two reports of a kubelet that has just been restarted
 _KEY_STAYS_TTLS = 3  # with a change of etcd's leader, which begins the lease anew
 _KUBELET_ANSWERS_S = 2.0  # or it does not; its port is dialed for 1 s
 _LATE_S = 10.5  # kubelets renew their Lease each 10 s, give or take four hundredths
+_DIALS_PER_ROUND = 8
 
 log = structlog.get_logger(__name__)
 
@@ -73,6 +75,8 @@ class NodeObservations:
             self._note_host(Change(key, entry))
         self._cache = cache
         self._leases = leases
+        self._indexed = -1, NodeIndex()  # after so many changes of Nodes
+        self._to_dial: list[str] = []
 
     def note(self, changes: Iterable[Change]) -> bool:
         """Take what a watch saw below members/; True when a member came, went or said goodbye."""
@@ -336,22 +340,42 @@ class NodeObservations:
         obj = self.node_object(node)
         return obj is None or not kube_nodes.ready(obj) or self.renewed_within(node, inf)
 
+    def read_nodes(self) -> NodeIndex:
+        """Return the same object until a Node changes."""
+        known, index = self._indexed
+        if self._cache is not None and (changes := self._cache.changes(NODE)) != known:
+            index = NodeIndex(self._cache.list(NODE), index)
+            self._indexed = changes, index
+        return index
+
+    def list_without_hamgrd(self) -> frozenset[str]:
+        """Return the Ready nodes of which only Kubernetes tells anything."""
+        return self.read_nodes().ready.difference(self.members, self._hosts)
+
+    def select_punctual(self, nodes: Iterable[str], within_s: float) -> list[str]:
+        """Return those that are Ready, run no hamgrd and renew their Leases on time. They need no closer look.
+
+        A few of their kubelets are dialed in turn, so that a later silence counts.
+        """
+        plain, within_s = self.list_without_hamgrd(), min(within_s, _LATE_S)
+        found = [node for node in nodes if node in plain and self.renewed_within(node, within_s)]
+        waiting = self._to_dial or found
+        self._to_dial = waiting[_DIALS_PER_ROUND:]
+        for obj in filter(None, map(self.node_object, waiting[:_DIALS_PER_ROUND])):
+            if self._kubelets is not None:
+                self._kubelets.get_to_know(obj)
+        return found
+
     def list_alive(self) -> frozenset[str]:
         """Return the nodes with a hamgrd or a Ready kubelet, whether or not the cluster file names them."""
-        nodes = () if self._cache is None else self._cache.list(NODE)
-        return frozenset(self.members).union(name_of(node) for node in nodes if kube_nodes.ready(node))
+        return self.read_nodes().ready.union(self.members)
 
     def take_inventory(self, recorded: Iterable[str]) -> Inventory:
         """Return all machines in sight. While no Node object at all is known, none counts as deleted."""
-        nodes = () if self._cache is None else self._cache.list(NODE)
-        labels = {name_of(node): labels_of(node) for node in nodes}
+        nodes = self.read_nodes()
         members = frozenset(name for name, member in self.members.items() if not member.leaving)
-        return Inventory(
-            labels,
-            members,
-            ready=frozenset(name_of(node) for node in nodes if kube_nodes.ready(node)),
-            deleted=members.union(recorded).difference(labels) if labels else frozenset(),
-        )
+        deleted = members.union(recorded).difference(nodes.labels) if nodes.labels else frozenset()
+        return Inventory(nodes.labels, members, nodes.ready, deleted)
 
     def node_object(self, node: str) -> Mapping[str, Any] | None:
         """The Node object, None when there is none (or no Kubernetes)."""

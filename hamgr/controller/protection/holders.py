@@ -57,7 +57,8 @@ class Holders:
         self.records = list(records)
         self._refusals: dict[str, Reason | None] = {}
         self.dead_nodes = list_dead_nodes(parts, leader)
-        judged = ((node, self._judge_loss(node, each)) for node, each in parts.cluster_state.memberships.items())
+        sound, memberships = parts.observations.read_nodes().ready - self.dead_nodes, parts.cluster_state.memberships
+        judged = ((node, self._judge_loss(node, each)) for node, each in memberships.items() if node not in sound)
         self.losses = {node: loss for node, loss in judged if loss is not None}
 
     @cached_property

@@ -70,8 +70,8 @@ class FactGatherer:
         self._update_back_off()
 
     def _watch_nodes(self) -> None:
-        before, self._nodes = self._nodes, {name: self._describe_node(name) for name in self._cluster.nodes}
-        for name, new in self._nodes.items():
+        before, self._nodes = self._nodes, self._describe_nodes(self._cluster.nodes)
+        for name, new in self._nodes.items() if self._nodes != before else ():
             old = before.get(name) or replace(new, kubelet_failed=False)
             if old.restrictions != new.restrictions:
                 self._transitions.reschedule("a node was cordoned, uncordoned, tainted or deleted in Kubernetes")
@@ -141,7 +141,7 @@ class FactGatherer:
     def gather(self, others: Iterable[str]) -> Facts:
         """others: nodes outside the cluster, which the preview of another cluster file may add."""
         return Facts(
-            nodes={name: self._describe_node(name) for name in sorted({*self._cluster.nodes, *others})},
+            nodes=self._describe_nodes(sorted({*self._cluster.nodes, *others})),
             workloads=self._disks.describe_workloads(),
             claims=self._disks.describe_claims(),
             waits=self._waiting.list_reasons(),
@@ -150,15 +150,16 @@ class FactGatherer:
             rejections=(*self._waiting.rejections.list_recent(self._obstacles), *self._first_pods),
         )
 
+    def _describe_nodes(self, names: Iterable[str]) -> dict[str, NodeFacts]:
+        known = self._observations.read_nodes().facts
+        plain = self._observations.list_without_hamgrd().difference(self._executors.declared).intersection(known)
+        return {name: known[name] if name in plain else self._describe_node(name) for name in names}
+
     def _describe_node(self, name: str) -> NodeFacts:
         agents = self._executors.get_agents(name)
-        facts = NodeFacts.of(self._observations.node_object(name))
-        has_failed = self._is_up(name) and bool(self._observations.host(name).kubelet)
-        if not has_failed and agents == facts.local_agents and not agents:
-            return facts  # as for nearly all nodes, in every round
         return replace(
-            facts,
-            kubelet_failed=has_failed,
+            NodeFacts.of(self._observations.node_object(name)),
+            kubelet_failed=self._is_up(name) and bool(self._observations.host(name).kubelet),
             local_agents=agents,
             executor_problem=self._executors.explain_absence(name) if agents else "",
         )

@@ -41,12 +41,16 @@ class NodeMonitor:
         self, names: Sequence[str], stays_lost: Callable[[str], bool]
     ) -> dict[str, tuple[MembershipState, MembershipState]]:
         """The nodes whose standing changes, as name -> (before, now). Whether fenced ones are back is asked here."""
-        fenced = [name for name in names if self._cluster_state.membership(name) is MembershipState.FENCED]
+        voters = {name for name in names if WATCHED_ONLY not in self._cluster_state.configured(name)}
+        memberships = self._cluster_state.memberships
+        by_kubelet = (name for name in names if memberships.get(name) is MembershipState.KUBELET)
+        unchanged = set(self._observations.select_punctual(by_kubelet, self._lease_age_s))
+        names = [name for name in names if name not in unchanged]
+        fenced = [name for name in names if memberships.get(name) is MembershipState.FENCED]
         returning = [name for name in fenced if self.shows_life(name)]
         self._fences.look_for_returns(returning)
         self._fences.go_on_with_leftovers(fenced)
         cleared = {name for name in returning if self._fences.cleared(name)}
-        voters = {name for name in names if WATCHED_ONLY not in self._cluster_state.configured(name)}
         observations = {name: self._view(name, voters, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())
         self.ask_witnesses()
@@ -88,9 +92,7 @@ class NodeMonitor:
         emptied = executor is False and self._is_emptied(node)
         if executor is False and node in self._executors.ended:
             executor = True
-        member = view.member and self._is_there(node)
-        is_same = member == view.member and executor is None  # as for nearly all nodes, in every round
-        return view if is_same else replace(view, member=member, executor=executor, emptied=emptied)
+        return replace(view, member=view.member and self._is_there(node), executor=executor, emptied=emptied)
 
     def _is_emptied(self, node: str) -> bool:
         if node not in self._executors.emptied or self._is_fencing(node):

@@ -13,6 +13,7 @@ from typing import Any
 
 import structlog
 
+from hamgr.cib import history
 from hamgr.cib.model import Cib
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
@@ -91,8 +92,10 @@ class Outlook:
         again_s = by_the_clock_s if cib is self._judged_cib else _AGAIN_S
         if situation != self._judged or self._clock() - self._judged_at >= again_s:
             self._judged, self._judged_cib, self._judged_at = situation, cib, self._clock()
+            recorded = ((node, self._cluster_state.state(node).resources) for node in self._cluster.nodes)
+            used = (node for node, entries in recorded if any(map(history.may_run, entries)))
             # First where something is warned of: whoever has just mended that looks at once.
-            self._to_judge = sorted(self._cluster.nodes, key=lambda node: not self._stranded.get(node))
+            self._to_judge = sorted(used, key=lambda node: not self._stranded.get(node))
             self._stranded = {node: found for node, found in self._stranded.items() if node in self._to_judge}
         if self._to_judge:
             node = self._to_judge.pop(0)
@@ -104,7 +107,7 @@ class Outlook:
         return (
             self._transitions.changes,
             self._transitions.idle,
-            tuple(sorted(self._cluster_state.memberships.items())),
+            self._cluster_state.records.memberships,
             id(self._cluster.configuration),
         )
 

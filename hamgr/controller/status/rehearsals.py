@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from heapq import nsmallest
 from math import inf
 
 import structlog
@@ -156,9 +157,9 @@ class Rehearsals(Chore):
     def _select_due(self, facts: Facts) -> list[str]:
         """A workload on a lost node goes first, since its fence may be waiting for an obstacle to end."""
         now, down = self._clock(), set(facts.judge.down)
+        urgent = {name for name, own in self._subjects.items() if any(s.node in down for s in own)} if down else ()
         due = [name for name, at in self._due_at.items() if at <= now and name not in self._running]
-        due.sort(key=lambda name: (self._subjects[name][0].node not in down, self._due_at[name]))
-        return due[: _AT_ONCE - len(self._running)]
+        return nsmallest(_AT_ONCE - len(self._running), due, key=lambda name: (name not in urgent, self._due_at[name]))
 
     def _rehearse(self, name: str, subjects: Sequence[Subject]) -> None:
         try:

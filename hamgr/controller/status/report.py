@@ -32,6 +32,7 @@ from hamgr.controller.status.outlook import Outlook
 from hamgr.controller.status.progress import held_back, progress
 from hamgr.controller.status.replica_health import agent_notes, catching_up
 from hamgr.controller.status.resource_health import warming
+from hamgr.controller.status.size import bounded
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.status_view import as_status
@@ -40,7 +41,6 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.host import NO_HOST_ACCESS
 from hamgr.store.errors import Deposed, StoreError
 from hamgr.store.leadership import Leadership
-from hamgr.store.values import encode
 
 T = TypeVar("T")
 
@@ -53,8 +53,6 @@ _SHARE = 0.05  # of a processor at most
 _SHARE_IN_TRANSITION = 0.02  # while many databases fail over, the leader has better things to do
 _SHARE_WITHOUT_NEWS = 0.002
 _HEARTBEAT_S = 10.0  # six writes a minute; cib.status says how old a document may be
-_MAX_TEXT = 2000  # characters of one text
-_MAX_BYTES = 1_000_000  # etcd takes 1.5 MB in one request
 _BLINK_S = 1.0  # for which a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
@@ -523,39 +521,3 @@ def _drop_repeats(findings: Sequence[Finding], document: StatusDoc) -> list[Find
     stranded = {each.resource for each in findings if each.code == "no-failover"}
     parts = {leaf.id for top in document.resources if top.id in stranded for leaf in top.leaves()}
     return [each for each in findings if not (each.code == "no-second-node" and each.resource in parts)]
-
-
-def bounded(value: Any, max_bytes: int = _MAX_BYTES) -> Any:
-    """The document as etcd takes it: long texts are cut; if that is not enough, long lists, history first."""
-    value = _cut(value)
-    for field in (
-        "fencing",
-        "failed",
-        "failcounts",
-        "bans",
-        "notices",
-        "warnings",
-        "findings",
-        "protected",
-        "resources",
-        "nodes",
-    ):
-        if len(encode(value)) <= max_bytes:
-            return value
-        if field in value:
-            kept = value[field][: 5 if field in ("fencing", "failed", "findings", "notices", "warnings") else 0]
-            note = (
-                f"the status is too large to store: of {len(value[field])} entries under {field} {len(kept)} are shown"
-            )
-            value = {**value, field: kept}
-            value["findings"] = [{"code": "status-too-large", "text": note}, *value.get("findings", ())]
-            value["warnings"] = [note, *value.get("warnings", ())]
-    return value
-
-
-def _cut(value: Any) -> Any:
-    if isinstance(value, str):
-        return value if len(value) <= _MAX_TEXT else value[: _MAX_TEXT - 3] + "..."
-    if isinstance(value, Mapping):
-        return {key: _cut(entry) for key, entry in value.items()}
-    return [_cut(entry) for entry in value] if isinstance(value, list) else value

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from hamgr.cib import model, scores
 from hamgr.cib.booleans import is_true
 from hamgr.scheduler.actions import fencing
@@ -10,7 +12,8 @@ from hamgr.scheduler.state.entities import Node
 from hamgr.scheduler.state.working_set import WorkingSet
 
 
-def name_key(name: str) -> list[tuple[int, int, int]]:
+@lru_cache(maxsize=4096)
+def name_key(name: str) -> tuple[tuple[int, int, int], ...]:
     """Sorts names as people (and Pacemaker) do: case ignored, numbers in them by value."""
     key: list[tuple[int, int, int]] = []
     in_number = False
@@ -25,7 +28,7 @@ def name_key(name: str) -> list[tuple[int, int, int]]:
             # No other character lies between the digits, so one place does for all numbers.
             key.append((ord("0"), int(letter), 1))
             in_number = True
-    return key
+    return tuple(key)
 
 
 def create_node(work: WorkingSet, name: str, node_id: str, remote: bool) -> Node:

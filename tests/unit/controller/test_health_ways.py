@@ -613,7 +613,7 @@ def test_a_group_that_was_taken_out_of_the_file_is_told_of_until_its_disk_is_sto
     assert desk.look().findings == ()
 
 
-@pytest.mark.parametrize(("took_s", "made_at"), [(0.001, [1, 4, 7, 10, 13, 16, 19, 22]), (0.05, [1, 4, 11, 21])])
+@pytest.mark.parametrize(("took_s", "made_at"), [(0.001, [1, 3, 6, 9, 12, 15, 18, 21]), (0.05, [1, 3, 11, 21])])
 def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
     took_s: float, made_at: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -625,4 +625,4 @@ def test_without_news_a_costly_status_is_made_for_its_heartbeat_alone(
     for second in range(1, 23):
         desk.world.time = 1000.0 + second
         desk.reporter.publish(news=False)
-    assert made == made_at  # by the fourth second each node was looked at: that is told
+    assert made == made_at  # by the third second each node with a resource was looked at: that is told

@@ -352,6 +352,7 @@ class Kubelet:
             get=lambda _kind, name: {"metadata": {"name": name}, "status": status},
             list=lambda _kind: [],
             seen_for_s=lambda _kind: self.seen_for_s,
+            changes=lambda _kind: object(),
         )
         self.seen_for_s = 1000.0
         kubelets: Any = SimpleNamespace(look=lambda _node: port, get_to_know=lambda _node: None)

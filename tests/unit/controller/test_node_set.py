@@ -48,7 +48,10 @@ class Cloud(World):
     def lead(self):
         super().lead()
         self.observations._cache = SimpleNamespace(
-            list=lambda _: list(self.nodes.values()), get=lambda _, name: self.nodes.get(name), seen_for_s=lambda _: inf
+            list=lambda _: list(self.nodes.values()),
+            get=lambda _, name: self.nodes.get(name),
+            seen_for_s=lambda _: inf,
+            changes=lambda _: object(),
         )
 
     def add(self, name, pool="db"):

@@ -19,8 +19,8 @@ class ModelKube:
     def __init__(self) -> None:
         self.stamped: list[str] = []
 
-    def list(self, path: str, **_selectors: str) -> Any:
-        if path == POD.collection("shop"):
+    def list(self, path: str, label_selector: str = "", **_selectors: str) -> Any:
+        if path == POD.collection("shop") and not label_selector:
             pods = ({"name": name, "namespace": "shop", "uid": name} for name in ("fenced", "other"))
             return SimpleNamespace(items=[{"metadata": each} for each in pods])
         if path != VOLUME_ATTACHMENT.collection():
