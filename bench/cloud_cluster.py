@@ -1,32 +1,55 @@
-"""The cluster of `cloud_storage.py`: hamgr from its chart, five MariaDB systems, and control over both leaders."""
+"""The cluster of `cloud_storage.py`: hamgr from its chart, MariaDB systems, and control over both leaders."""
 
 from __future__ import annotations
 
 import time
+from base64 import b64decode
 from collections.abc import Callable
+from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import pymysql
 import yaml
-from hamgr_sandbox.chart import apply_objects, install_chart, run_plugin
+from cloud_plan import ETCD, STORAGE_S, Setup
+from hamgr_sandbox.chart import NAMESPACE, apply_objects, install_chart, run_plugin
 from hamgr_sandbox.chart_etcd import ChartEtcd
+from hamgr_sandbox.cluster import Sandbox
 from hamgr_sandbox.demo.cluster import DemoCluster, NotInTime
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.examples import EXAMPLES, REPLICATED, example_objects
-from hamgr_sandbox.layout import CLUSTER_NAME, REAL
+from hamgr_sandbox.layout import CLUSTER_NAME, REAL, Options
+from hamgr_sandbox.real.registry import LIMIT_FILE
+from hamgr_sandbox.real.tools import run_client
 
+from hamgr.api.codes import YES
 from hamgr.api.events import Event
 from hamgr.api.status import StatusDoc
+from hamgr.api.verdict import Verdicts
+from hamgr.kube.images import LABEL_PULLS_FOR
 from hamgr.kube.nodes import OUT_OF_SERVICE, taints
-from hamgr.kube.objects import DEPLOYMENT, LABEL_CLUSTER, LABEL_ROLE, NODE, ROLE_ACTIVE, Obj, is_terminating
+from hamgr.kube.objects import (
+    DEPLOYMENT,
+    LABEL_CLUSTER,
+    LABEL_ROLE,
+    NODE,
+    POD,
+    ROLE_ACTIVE,
+    SECRET,
+    Obj,
+    is_terminating,
+    name_of,
+)
 from hamgr.kube.pods import is_ready, node_of
+from hamgr.kubestore.rows import unpack
+from hamgr.kubestore.store import FIELD, name_secret
 from hamgr.store.eventlog import EVENTS
 
 PATIENCE_S = 240.0
 _POLL_S = 0.5
 _RESOURCES = {"pair": "mariadb-set", "adopted": "adopted-group"}
+_BASELINES = ("taint", "plain")
 
 T = TypeVar("T")
 
@@ -38,9 +61,12 @@ def make_deployment(system: str) -> list[Obj]:
     pod = deployment["spec"]["template"]["spec"]
     if system == "protected":
         deployment["metadata"]["labels"] = {"hamgr.io/protect": "true"}
-    if system == "plain":  # it shares a crash with the tainted one
+    if system in _BASELINES:  # they start on one node, and share its crash
+        term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]}
+        preferred = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]}
+        pod["affinity"] = {"nodeAffinity": preferred}
+    if system == "plain":
         pod["tolerations"] = [{"key": OUT_OF_SERVICE, "operator": "Exists"}]
-    deployment["spec"]["replicas"] = int(system == "adopted")
     return [claim, deployment, service]
 
 
@@ -71,11 +97,13 @@ def wait_for(find: Callable[[], T | None], what: str) -> T:
 
 
 class CloudCluster(DemoCluster):
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, setup: Setup = ETCD) -> None:
         super().__init__(directory, hamgr=False, kubernetes=REAL)
+        options = Options(nodes=setup.nodes, hamgrd=False, kubernetes=REAL, system_pods=setup.has_attacher_pod)
+        self.sandbox, self.setup = Sandbox(directory, options), setup
         self.password = "change-me"
         self.survivor = "n1"  # the node whose etcd member is read
-        self.running = {"adopted"}
+        self.running: set[str] = set()
 
     @cached_property
     def etcd(self) -> ChartEtcd:
@@ -83,48 +111,85 @@ class CloudCluster(DemoCluster):
 
     def up(self, say: Callable[[str], None]) -> None:
         self.start_sandbox(say)
-        install_chart(self.sandbox, "--set=etcd.size=1Gi")
-        objects = [each for system in ("adopted", "protected", "taint", "plain") for each in make_deployment(system)]
-        objects += (each for _, each in example_objects(REPLICATED.objects))
-        apply_objects(self.sandbox, [*objects, *map(_make_decoy, self.sandbox.node_names)])
-        wait_for(lambda: self.find_host("adopted") and (now := self.status()) and now.members == 3, "hamgr to start")
-        say("hamgr is installed")
-        run_plugin(self.sandbox, "apply", "-f", str(EXAMPLES / REPLICATED.cluster_file))
-        self.running.add("pair")
-        run_plugin(self.sandbox, "adopt", "deployment/adopted", "--yes")
+        self.limit_registry(None)
+        if self.setup.profile != "light":
+            apply_objects(self.sandbox, map(_make_decoy, self.sandbox.node_names))
+        if self.setup.profile:
+            more = ["--set=replaceAttacher=true,attacherLease=attacher"] if self.setup.has_attacher_pod else []
+            install_chart(self.sandbox, f"--set=etcd.size=1Gi,profile={self.setup.profile}", *more)
+            wait_for(lambda: (now := self.status()) and now.members == self.setup.nodes, "hamgr to start")
+            say("hamgr is installed")
+
+    def slow_storage(self) -> None:
+        """Do this before a database starts: hamgr derives its wait for a silent node from the attaches that it sees."""
+        for operation in ("detach", "attach"):
+            self.sandbox.storage.slow(operation, STORAGE_S)
+
+    def limit_registry(self, mbits: int | None) -> None:
+        file = self.sandbox.layout.control / "images" / LIMIT_FILE
+        file.write_text(str(mbits)) if mbits else file.unlink(missing_ok=True)
+
+    def kubectl(self, *arguments: str) -> str:
+        return run_client("kubectl", self.sandbox.kubeconfig, *arguments)
+
+    def read(self, key: str) -> list[Any]:
+        """Return the value of one of hamgr's keys, or all values below a key that ends in a slash."""
+        if self.setup.profile != "light":
+            return self.etcd.read(self.survivor, key) if self.setup.profile else []
+        data = self.request("get", SECRET.path(name_secret(CLUSTER_NAME), NAMESPACE)).get("data") or {}
+        rows = sorted(unpack(b64decode(data.get(FIELD, "")))[1].items())
+        return [row.to_entry().value for name, row in rows if key in (name, f"{name.rpartition('/')[0]}/")]
 
     def status(self) -> StatusDoc | None:
-        return next(map(StatusDoc.from_value, self.etcd.read(self.survivor, "status")), None)
+        return next(map(StatusDoc.from_value, self.read("status")), None)
 
     def leader(self) -> str:
-        return next((each["node"] for each in self.etcd.read(self.survivor, "leader")), "")
+        return next((each["node"] for each in self.read("leader")), "")
 
     def events(self) -> list[Event]:
-        return list(map(Event.from_value, self.etcd.read(self.survivor, EVENTS)))
+        return list(map(Event.from_value, self.read(EVENTS)))
 
     def run_only(self, systems: set[str]) -> None:
-        """Start these systems and stop the others. The baselines start on one host, because they share a crash."""
-        closed = set(self.sandbox.node_names) - {self.survivor} if systems >= {"taint", "plain"} else set()
-        self._set_cordons(closed, present=True)
-        for system in sorted(self.running ^ systems):
+        """Create these systems, and stop the others for good."""
+        for system in self.running - systems:
             if system in _RESOURCES:
-                run_plugin(self.sandbox, "enable" if system in systems else "disable", _RESOURCES[system])
+                run_plugin(self.sandbox, "disable", _RESOURCES[system])
             else:
-                self.request(
-                    "patch", DEPLOYMENT.path(system, "default"), {"spec": {"replicas": int(system in systems)}}
-                )
-        self.running = systems
-        if closed:
-            wait_for(lambda: all(map(self.find_host, systems)), f"{' and '.join(sorted(systems))} to start")
-            self._set_cordons(closed, present=False)
+                self.request("patch", DEPLOYMENT.path(system, "default"), {"spec": {"replicas": 0}})
+        new, self.running = systems - self.running, systems
+        for system in new - {"pair"}:
+            apply_objects(self.sandbox, make_deployment(system))
+        if "pair" in new:
+            apply_objects(self.sandbox, (each for _, each in example_objects(REPLICATED.objects)))
+            run_plugin(self.sandbox, "apply", "-f", str(EXAMPLES / REPLICATED.cluster_file))
+        if "adopted" in new:
+            wait_for(lambda: self.find_host("adopted"), "the database to start")
+            run_plugin(self.sandbox, "adopt", "deployment/adopted", "--yes")
 
-    def _set_cordons(self, nodes: set[str], *, present: bool) -> None:
-        for node in nodes:
-            self.request("patch", NODE.path(node), {"spec": {"unschedulable": present}})
+    def replace_node(self, node: str) -> str:
+        """Return the new node. The pods of the old one are deleted at once, as Kubernetes would within a minute."""
+        self.sandbox.remove_node(node)
+        self.kubectl("delete", "pods", "--all-namespaces", "--force", f"--field-selector=spec.nodeName={node}")
+        return self.sandbox.add_node()
+
+    def find_server(self, system: str) -> Obj | None:
+        pods = self.pods(REPLICATED.selector if system == "pair" else f"app={system}")
+        return next((pod for pod in pods if is_ready(pod) and not is_terminating(pod)), None)
 
     def find_host(self, system: str) -> str:
-        pods = self.pods(REPLICATED.selector if system == "pair" else f"app={system}")
-        return next((node_of(pod) for pod in pods if is_ready(pod) and not is_terminating(pod)), "")
+        return node_of(pod) if (pod := self.find_server(system)) else ""
+
+    def find_attacher(self) -> str:
+        pods = self.sandbox.request("get", POD.collection("kube-system"), labelSelector="app=attacher")["items"]
+        return next((node_of(pod) for pod in pods if is_ready(pod)), "")
+
+    def measure_start_s(self, system: str) -> float:
+        """Return the time from the first line of the server's log to the one that says that it is ready."""
+        pod = wait_for(lambda: self.find_server(system), "the ready pod")
+        lines = self.kubectl("logs", "--timestamps", name_of(pod)).splitlines()
+        ready = next(line for line in lines if "ready for connections" in line)
+        began, ended = (datetime.fromisoformat(line.split()[0]) for line in (lines[0], ready))
+        return (ended - began).total_seconds()
 
     def find_address(self, system: str) -> tuple[str, int] | None:
         return self.sandbox.load_balancer_address(REPLICATED.service if system == "pair" else system)
@@ -136,27 +201,32 @@ class CloudCluster(DemoCluster):
 
     def quiet(self) -> bool:
         """Return whether all nodes and etcd members are back, and the running systems could fail over."""
+        keys = {each["key"] for node in self.request("get", NODE.collection())["items"] for each in taints(node)}
+        if keys - {"node.kubernetes.io/unschedulable"} or any(map(is_terminating, self.pods(""))):
+            return False
+        if not self.setup.profile:
+            return True
         status, nodes = self.status(), self.sandbox.node_names
-        if not status or status.transition or not all(each.online and each.hamgrd for each in status.nodes):
+        if not status or status.transition or {n.name for n in status.nodes if n.online and n.hamgrd} != set(nodes):
             return False
         return (
             status.leader == self.leader()
+            and all(verdict.answer == YES for _, verdict in Verdicts(status).judge_all())
             and ("pair" not in self.running or REPLICATED.is_whole(status))
             and ("adopted" not in self.running or any(each.warm for each in status.leaves() if each.id == "adopted"))
-            and not any(map(is_terminating, self.pods("")))
-            and not any(map(taints, self.request("get", NODE.collection())["items"]))
-            and all(self.etcd.read(node, "leader") for node in nodes)
+            and not self.pods(LABEL_PULLS_FOR)
+            and (self.setup != ETCD or all(self.etcd.read(node, "leader") for node in nodes))
         )
 
     def list_leaders(self, node: str) -> set[str]:
-        found = {"hamgr": self.leader() == node, "etcd": self.etcd.is_leader(node)}
+        found = {"hamgr": self.leader() == node, "etcd": self.setup == ETCD and self.etcd.is_leader(node)}
         return {name for name, is_there in found.items() if is_there}
 
-    def place_leaders(self, host: str, wanted: set[str]) -> bool:
+    def place_leaders(self, host: str, wanted: frozenset[str]) -> bool:
         """Take one step towards having just these leaders on the host. Return whether none was needed."""
         wrong = self.list_leaders(host) ^ wanted
         if "etcd" in wrong:
             self.etcd.move_leader(host if "etcd" in wanted else min(set(self.sandbox.node_names) - {host}))
-        if "hamgr" in wrong:
+        if "hamgr" in wrong and self.setup == ETCD:  # without decoys, the leader leaves the host by itself
             self.etcd.revoke_lease(host, "leader")  # any daemon may win the election
         return not wrong

@@ -1,7 +1,6 @@
-"""Host crashes on a real Kubernetes, with hamgr from its chart, beside plain Deployments.
+"""The loss of a MariaDB's host on a real Kubernetes with slow disks: hamgr from its chart, and two baselines.
 
-The systems take turns in one cluster. Each round crashes each mode's host with no leader on it, with hamgr's, and with
-hamgr's and etcd's. The baselines and one crash per mode on slow storage follow the first. Runs are saved as they end.
+Each run is saved as it ends, and --resume adds the missing ones. Name cases to measure a part.
 Exit code 1: a row was lost or doubled, two servers wrote in turns, or a system did not recover.
 """
 
@@ -10,12 +9,13 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import random
 import sys
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from datetime import datetime
 from functools import partial
 from itertools import groupby
@@ -23,34 +23,22 @@ from pathlib import Path
 from typing import Any
 
 from cloud_cluster import PATIENCE_S, CloudCluster, wait_for
-from cloud_report import CASES, MODES, STORAGE_S, SYSTEMS, Run, draw_chart, list_report_lines
+from cloud_plan import CASES, REGISTRY_MBITS, Case, plan_faults
+from cloud_report import Run, draw_chart, list_report_lines
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
 from hamgr_sandbox.demo.scenario import CREATE
 from hamgr_sandbox.demo.writer import Writer, longest_outage
 from hamgr_sandbox.errors import SandboxError
+from hamgr_sandbox.network import Direction
 
+from hamgr.fencer.history import FENCES
+from hamgr.fencer.record_json import read_record
 from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE
 
-_BEFORE_S = 4.0  # of writing in a quiet cluster
+_BEFORE_S = 2.0, 6.0  # of writing in a quiet cluster; by chance, so that faults do not keep step with periodic work
 _ROWS_AFTER = 15
-
-
-@dataclass(frozen=True, slots=True)
-class Crash:
-    systems: tuple[str, ...]
-    storage: str
-    case: str = "none"
-
-
-def plan_crashes(rounds: int) -> Iterator[Crash]:
-    """The pair goes first: it does not depend on hamgr's storage times, and moving its disks updates them."""
-    for number in range(rounds):
-        yield from (Crash((mode,), "fast", case) for mode in MODES for case in CASES)
-        if number == 0:
-            yield Crash(("taint", "plain"), "fast")
-            yield from (Crash((mode,), "slow") for mode in MODES)
 
 
 def say(text: str) -> None:
@@ -84,107 +72,139 @@ class Client:
             return cursor.fetchall()
 
 
-def _arrange(cluster: CloudCluster, crash: Crash) -> str:
+def _arrange(cluster: CloudCluster, case: Case) -> str:
     """Return the systems' host once the right leaders have been on it for a while, up to this moment."""
 
     def find_host() -> str:
-        host, *others = {cluster.find_host(system) for system in crash.systems}
-        is_placed = host and not others and cluster.quiet() and cluster.place_leaders(host, CASES[crash.case].leaders)
-        return host if is_placed else ""
+        host, *others = set(map(cluster.find_host, cluster.running))
+        is_placed = host and not others and cluster.quiet() and cluster.place_leaders(host, case.leaders)
+        return host if is_placed and (not case.setup.has_attacher_pod or cluster.find_attacher() == host) else ""
 
     if not (host := find_host()):
         return ""
-    time.sleep(_BEFORE_S)
+    time.sleep(random.uniform(*_BEFORE_S))
     return host if find_host() == host else ""
 
 
-def measure(cluster: CloudCluster, crash: Crash, cap_s: float) -> Iterator[Run]:
-    """Crash the systems' host, wait for their writes, boot it again, and audit their rows."""
-    for operation in ("detach", "attach"):
-        cluster.sandbox.storage.slow(operation, STORAGE_S[crash.storage])
-    cluster.run_only(set(crash.systems))
-    clients = [Client(cluster, system) for system in crash.systems]
+def _start_systems(cluster: CloudCluster, systems: set[str]) -> None:
+    """On two nodes, a database that starts beside the attacher fails over with it each time."""
+    closed = set[str]()
+    if cluster.setup.has_attacher_pod and not cluster.running:
+        closed = set(cluster.sandbox.node_names) - {wait_for(cluster.find_attacher, "the attacher")}
+        cluster.kubectl("cordon", *closed)
+    cluster.run_only(systems)
+    wait_for(lambda: all(map(cluster.find_host, systems)), "the databases to start")
+    if closed:
+        cluster.kubectl("uncordon", *closed)
+
+
+def _leave_only_a_new_node(cluster: CloudCluster, system: str, undo: ExitStack) -> None:
+    """Replace one spare node behind a slow registry, and cordon the other."""
+    leader = wait_for(cluster.leader, "a leader")
+    old, other = sorted(set(cluster.sandbox.node_names) - {cluster.find_host(system)}, key=leader.__eq__)
+    cluster.limit_registry(REGISTRY_MBITS)
+    cluster.replace_node(old)
+    cluster.kubectl("cordon", other)
+    undo.callback(cluster.kubectl, "uncordon", other)
+
+
+def _list_steps(cluster: CloudCluster, since: float) -> list[tuple[float, str]]:
+    steps = [(datetime.fromisoformat(each.at).timestamp(), each.text) for each in cluster.events()]
+    for record in map(read_record, cluster.read(FENCES)):
+        steps += [(step.at, f"fence: {step.phase} {step.code}") for step in record.steps]
+    return [(round(at - since, 2), text) for at, text in sorted(steps) if at > since]
+
+
+def measure(cluster: CloudCluster, names: Sequence[str], cap_s: float) -> Iterator[Run]:
+    """Take away the systems' host, wait for their writes, bring it back, and audit their rows."""
+    case, sandbox = CASES[names[0]], cluster.sandbox
+    _start_systems(cluster, {CASES[name].system for name in names})
+    clients = [Client(cluster, CASES[name].system) for name in names]
     with ExitStack() as stack:
+        if case.needs_new_node:
+            _leave_only_a_new_node(cluster, case.system, stack)
         for client in clients:
             client.writer.start()
             stack.callback(client.writer.stop)
-        host = wait_for(lambda: _arrange(cluster, crash), "a quiet cluster with the leaders in place")
-        load, crashed = os.getloadavg()[0], cluster.sandbox.host(host).crash()
-        crashed_at = time.time() - (time.monotonic() - crashed)
-        cluster.survivor = min(set(cluster.sandbox.node_names) - {host})
-        if "taint" in crash.systems:
+        host = wait_for(lambda: _arrange(cluster, case), "a quiet cluster with the leaders in place")
+        load, cluster.survivor = os.getloadavg()[0], min(set(sandbox.node_names) - {host})
+        if case.is_one_way:
+            sandbox.partition(host, direction=Direction.IN)
+        lost = time.monotonic() if case.is_one_way else sandbox.host(host).crash()
+        stack.callback(sandbox.heal if case.is_one_way else sandbox.start, host)
+        if case.system == "taint":
             wait_for(lambda: not ready(cluster.request("get", NODE.path(host))), f"{host} to be NotReady")
             cluster.set_out_of_service(host, present=True)
+            stack.callback(cluster.set_out_of_service, host, present=False)
         for client in clients:
-            deadline = crashed + (cap_s if client.system == "plain" else PATIENCE_S)
-            while not client.has_written(crashed) and time.monotonic() < deadline:
+            deadline = lost + (cap_s if client.system == "plain" else PATIENCE_S)
+            while not client.has_written(lost) and time.monotonic() < deadline:
                 time.sleep(0.1)
+            client.writer.stop()
+        steps = _list_steps(cluster, time.time() - (time.monotonic() - lost))
         ended = time.monotonic()
-    events = [
-        (datetime.fromisoformat(each.at).timestamp() - crashed_at, each)
-        for each in wait_for(cluster.events, "hamgr's events")
-    ]
-    if "taint" in crash.systems:
-        cluster.set_out_of_service(host, present=False)
-    cluster.sandbox.start(host)
-    for client in clients:
-        rows = client.writer.acknowledged()
-        yield Run(
-            system=client.system,
-            storage=crash.storage,
-            case=crash.case,
-            outage_s=round(longest_outage(rows, crashed, ended, client.writer.interval_s).seconds, 2),
-            verdict_s=next((at_s for at_s, event in events if at_s > 0 and event.data.get("now") == "lost"), None),
-            recovered=client.has_written(crashed),
-            intact=client.audit(),
-            rows=len(rows),
-            load=load,
-            crashed_at=crashed_at,
-            steps=[(round(at_s, 2), event.text) for at_s, event in events if at_s > 0],
-        )
+    for name, client in zip(names, clients, strict=True):
+        rows, has_recovered = client.writer.acknowledged(), client.has_written(lost)
+        outage = longest_outage(rows, lost, rows[-1].at if has_recovered else ended, client.writer.interval_s)
+        start_s = cluster.measure_start_s(client.system) if has_recovered and client.system != "pair" else None
+        yield Run(name, round(outage.seconds, 2), start_s, has_recovered, client.audit(), len(rows), load, steps)
 
 
-def _run_rounds(options: argparse.Namespace, saved: Path) -> None:
-    cluster, runs = CloudCluster(options.dir.resolve() / "sandbox"), []
+def _run_missing(options: argparse.Namespace, runs: list[Run], saved: Path) -> None:
+    """The plain Deployment gets one crash, since it stays down for longer than the benchmark waits."""
+    done = Counter(run.case for run in runs)
+    wanted = {name: 1 if name == "plain" else options.runs for name in CASES if name in (options.cases or CASES)}
+    faults = plan_faults({name: count - done[name] for name, count in wanted.items()})
+    for setup, own in groupby(faults, lambda names: CASES[names[0]].setup):
+        cluster = CloudCluster(options.dir.resolve() / "sandbox", setup)
+        try:
+            cluster.up(say)
+            cluster.slow_storage()
+            for run in (each for names in own for each in measure(cluster, names, options.cap)):
+                say(f"{run.case}: {run.outage_s} s")
+                runs.append(run)
+                saved.with_suffix(".new").write_text(json.dumps(list(map(asdict, runs)), indent=1))
+                saved.with_suffix(".new").replace(saved)
+        finally:
+            cluster.down()
+
+
+def _load_runs(saved: Path) -> list[Run]:
     try:
-        cluster.up(say)
-        for crash in plan_crashes(options.runs):
-            if systems := tuple(each for each in crash.systems if each in (options.systems or SYSTEMS)):
-                for run in measure(cluster, Crash(systems, crash.storage, crash.case), options.cap):
-                    say(f"{run.system}, {run.storage} storage, {CASES[run.case].title}: {run.outage_s} s")
-                    runs.append(asdict(run))
-                    saved.write_text(json.dumps(runs, indent=1))
-    finally:
-        cluster.down()
+        return [Run(**each) for each in json.loads(saved.read_text())] if saved.exists() else []
+    except (TypeError, ValueError):
+        sys.exit(f"cloud_storage: {saved} is damaged, or of another version; run without --resume and --report")
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("systems", nargs="*", metavar="SYSTEM", help=f"{', '.join(SYSTEMS)}; default: all")
-    parser.add_argument("--runs", type=int, default=3, help="rounds on fast storage")
+    parser.add_argument("cases", nargs="*", metavar="CASE", help=f"{', '.join(CASES)}; default: all")
+    parser.add_argument("--runs", type=int, default=5, help="faults for each case")
     parser.add_argument("--cap", type=float, default=120.0, help="seconds to wait for the plain Deployment")
     parser.add_argument("--dir", type=Path, default=Path("build/cloud"))
     parser.add_argument("--chart", type=Path, default=Path("docs/failover.svg"))
+    parser.add_argument("--resume", action="store_true", help="keep the saved runs, and add the missing ones")
     parser.add_argument("--report", action="store_true", help="only report the saved runs")
-    parser.add_argument("--jobs", type=int, help="ignored: the systems take turns in one cluster")
+    parser.add_argument("--jobs", type=int, help="ignored: the cases take turns")
     options = parser.parse_args()
-    options.systems = ["adopted" if each == "single" else each for each in options.systems]  # its name in 0.2
-    if unknown := set(options.systems) - SYSTEMS.keys():
-        parser.error(f"unknown system {unknown.pop()!r}: choose from {', '.join(SYSTEMS)}")
+    options.cases = ["adopted" if each == "single" else each for each in options.cases]  # its name in 0.2
+    if unknown := set(options.cases) - CASES.keys():
+        parser.error(f"unknown case {unknown.pop()!r}: choose from {', '.join(CASES)}")
     if options.runs < 1:
         parser.error("--runs must be at least 1")
     saved = options.dir / "runs.json"
     try:
+        runs = _load_runs(saved) if options.resume or options.report else []
         if not options.report:
-            saved.unlink(missing_ok=True)
-            _run_rounds(options, saved)
-        runs = [Run(**each) for each in json.loads(saved.read_text())]
+            _run_missing(options, runs, saved)
+        if not runs:
+            sys.exit(f"cloud_storage: {saved} has no runs")
         print("\n".join(list_report_lines(runs)))
         options.chart.write_text(draw_chart(runs))
     except (NotInTime, SandboxError, ApiError, OSError) as error:
-        sys.exit(f"cloud_storage: {error}")
+        sys.exit(f"cloud_storage: {error}; --resume continues")
     except KeyboardInterrupt:
-        sys.exit("cloud_storage: interrupted; --report shows the finished runs")
+        sys.exit("cloud_storage: interrupted; --resume continues, and --report shows the finished runs")
     return 0 if all(run.passed for run in runs) else 1
 
 

@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from cloud_cluster import CloudCluster, wait_for
-from cloud_report import MODES
+from cloud_plan import MODES, Setup
 from cloud_storage import Client, say
 from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.cluster import NotInTime
@@ -61,7 +61,7 @@ def run_under_load(cluster: CloudCluster, seconds: float, per_cpu: int) -> bool:
         began = time.monotonic()
         saturate_cpus(seconds, per_cpu)
         ended = time.monotonic()
-    fences, disturbed = cluster.etcd.read(cluster.survivor, FENCES), servers - list_servers(cluster)
+    fences, disturbed = cluster.read(FENCES), servers - list_servers(cluster)
     print(f"Load average: {os.getloadavg()[1]:.1f}. Fences: {len(fences)}. Disturbed servers: {sorted(disturbed) or 0}")
     print(f"Events: {dict(Counter(each.code for each in cluster.events() if each.at > last_event.at)) or 'none'}")
     audits = [client.has_written(began) and client.audit() for client in clients]
@@ -78,11 +78,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=20.0)
     parser.add_argument("--per-cpu", type=int, default=4, help="busy processes for each CPU")
+    parser.add_argument("--profile", choices=("etcd", "light"), default="etcd")
     parser.add_argument("--dir", type=Path, default=Path("build/saturation"))
     options = parser.parse_args()
     if min(options.minutes, options.per_cpu) <= 0:
         parser.error("--minutes and --per-cpu must be positive")
-    cluster = CloudCluster(options.dir.resolve())
+    cluster = CloudCluster(options.dir.resolve(), Setup(options.profile))
     try:
         cluster.up(say)
         return 0 if run_under_load(cluster, options.minutes * 60, options.per_cpu) else 1

@@ -1,8 +1,10 @@
 """A read-only image registry for the nodes: `python -m hamgr_sandbox.real.registry ADDRESS PORT DIRECTORY`.
 
 An image is built at its first pull. The last part of its name selects the recipe, and the tag is ignored.
+If DIRECTORY has a file `mbits`, all downloads together are limited to that many Mbit/s.
 """
 
+import asyncio
 import sys
 from pathlib import Path
 
@@ -13,10 +15,14 @@ from hamgr_sandbox.oci.recipes import RECIPES, make_program_recipe
 from hamgr_sandbox.oci.store import MANIFEST_TYPE, ImageStore
 from hamgr_sandbox.real.tools import find_program
 
+LIMIT_FILE = "mbits"
+_CHUNK_BYTES = 2**19
 
-def create_app(store: ImageStore) -> web.Application:
+
+def create_app(store: ImageStore, limit_file: Path | None = None) -> web.Application:
     """Return the pull routes of the OCI distribution API."""
     digests: dict[str, str] = {}
+    link = asyncio.Lock()
     recipes = {**RECIPES, "coredns": make_program_recipe(Path(find_program("coredns")))}
 
     async def get_manifest(request: web.Request) -> web.StreamResponse:
@@ -32,7 +38,18 @@ def create_app(store: ImageStore) -> web.Application:
         return web.FileResponse(store.blob_path(digests[name]), headers=headers)
 
     async def get_blob(request: web.Request) -> web.StreamResponse:
-        return web.FileResponse(store.blob_path(request.match_info["digest"]))
+        path = store.blob_path(request.match_info["digest"])
+        if limit_file is None or not limit_file.exists() or request.method != "GET" or not path.exists():
+            return web.FileResponse(path)
+        bytes_per_s = float(limit_file.read_text()) * 1e6 / 8
+        response = web.StreamResponse(headers={"Content-Length": str(path.stat().st_size)})
+        await response.prepare(request)
+        with path.open("rb") as file:
+            while chunk := file.read(_CHUNK_BYTES):
+                async with link:
+                    await asyncio.sleep(len(chunk) / bytes_per_s)
+                await response.write(chunk)
+        return response
 
     app = web.Application()
     app.router.add_get("/v2/{name:.+}/manifests/{reference}", get_manifest)
@@ -41,4 +58,5 @@ def create_app(store: ImageStore) -> web.Application:
 
 
 if __name__ == "__main__":
-    web.run_app(create_app(ImageStore(Path(sys.argv[3]))), host=sys.argv[1], port=int(sys.argv[2]))
+    home = Path(sys.argv[3])
+    web.run_app(create_app(ImageStore(home), home / LIMIT_FILE), host=sys.argv[1], port=int(sys.argv[2]))

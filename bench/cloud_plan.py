@@ -1,0 +1,62 @@
+"""The faults that `cloud_storage.py` measures, and their order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+STORAGE_S = 5.0  # to detach, and again to attach
+REGISTRY_MBITS = 100
+MODES = ("pair", "adopted", "protected")
+
+
+class Setup(NamedTuple):
+    """One cluster. profile: the chart's; empty for a cluster without hamgr."""
+
+    profile: str
+    nodes: int = 3
+    has_attacher_pod: bool = False
+
+
+ETCD, LIGHT, PLAIN = Setup("etcd"), Setup("light"), Setup("", 2)
+
+
+class Case(NamedTuple):
+    """leaders: those on the lost node. versus: the case that it is compared with."""
+
+    title: str
+    setup: Setup
+    system: str = "protected"
+    versus: str = ""
+    leaders: frozenset[str] = frozenset()
+    is_one_way: bool = False
+    needs_new_node: bool = False
+
+
+CASES = {
+    "pair": Case("Replicated pair", ETCD, "pair"),
+    "adopted": Case("Adopted", ETCD, "adopted"),
+    "protected": Case("Protected", ETCD),
+    "leaders": Case("Protected, with both leaders", ETCD, versus="protected", leaders=frozenset({"hamgr", "etcd"})),
+    "one-way": Case("Protected, inbound packets dropped", ETCD, versus="protected", is_one_way=True),
+    "light": Case("Protected, light profile", LIGHT, versus="protected"),
+    "new-node": Case("Light, onto a new node", LIGHT, versus="light", needs_new_node=True),
+    "attacher": Case("Light, with the only attacher", Setup("light", 2, has_attacher_pod=True), versus="light"),
+    "taint": Case("Deployment, tainted when NotReady", PLAIN, "taint"),
+    "plain": Case("Plain Deployment", PLAIN, "plain"),
+}
+
+
+def plan_faults(missing: dict[str, int]) -> Iterator[tuple[str, ...]]:
+    """Yield the cases of each fault. missing: how many runs each case lacks.
+
+    The cases of one database take turns. The two baselines share a crash.
+    """
+    groups: dict[tuple[Setup, str], list[str]] = {}
+    for name in missing:
+        case = CASES[name]
+        groups.setdefault((case.setup, "" if case.setup == PLAIN else case.system), []).append(name)
+    for (setup, _), names in groups.items():
+        for number in range(max(missing[name] for name in names)):
+            due = tuple(name for name in names if number < missing[name])
+            yield from [due] if setup == PLAIN else ((name,) for name in due)
