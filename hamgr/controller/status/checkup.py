@@ -76,7 +76,8 @@ class Checkup:
     def advance(self) -> bool:
         """Record the events about verdicts. Return whether there is something new for the status."""
         while self._events.news:
-            self._parts.recorder.emit("cannot_fail_over", self._events.news.popleft(), level="warning")
+            code, text, level = self._events.news.popleft()
+            self._parts.recorder.emit(code, text, level=level)
         has_news, self._has_news = self._has_news, False
         return has_news
 

@@ -14,13 +14,13 @@ from hamgr.kube.objects import Kind, Obj
 
 
 class VerdictEvents:
-    """Used by one thread. news: sentences for hamgr's own event log, one for all workloads with the same obstacle."""
+    """Used by one thread. news: code, text and level for hamgr's event log, one for all workloads with one answer."""
 
     def __init__(self, tell: Callable[[Note, Kind, Obj], None], previous: StatusDoc) -> None:
         """previous: the last leader's status, whose verdicts are not told again."""
         self._tell = tell
         self._told = {name: str(each) for name, each in Verdicts(previous).judge_all() if each.answer in (WAIT, NO)}
-        self.news: deque[str] = deque()
+        self.news: deque[tuple[str, str, str]] = deque()
 
     def note(self, status: StatusDoc, subjects: Iterable[Subject]) -> None:
         owners = {each.id: each.owner for each in subjects if each.node}
@@ -29,7 +29,7 @@ class VerdictEvents:
                 owners[top.id] = owner
         verdicts = dict(Verdicts(status).judge_all())
         self._told = {name: told for name, told in self._told.items() if name in verdicts}
-        obstacles: dict[str, list[str]] = defaultdict(list)
+        changed: dict[str, list[str]] = defaultdict(list)
         for name, verdict in self._select_changes((name, each) for name, each in verdicts.items() if name in owners):
             if verdict.answer == YES:
                 self._tell(Note("CanFailOver", f"{name} can fail over again", "Normal"), *owners[name])
@@ -37,8 +37,10 @@ class VerdictEvents:
                 self._tell(
                     Note("CannotFailOver", f"Can fail over: {verdict}. {verdict.reasons[0].text}"), *owners[name]
                 )
-                obstacles[str(verdict)].append(name)
-        self.news.extend(f"{some_of(names)}: can fail over: {answer}" for answer, names in obstacles.items())
+            changed[str(verdict)].append(name)
+        for answer, names in changed.items():
+            code, level = ("can_fail_over", "info") if answer == YES else ("cannot_fail_over", "warning")
+            self.news.append((code, f"{some_of(names)}: can fail over: {answer}", level))
 
     def _select_changes(self, verdicts: Iterable[tuple[str, Verdict]]) -> Iterator[tuple[str, Verdict]]:
         for name, verdict in verdicts:

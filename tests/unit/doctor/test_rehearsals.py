@@ -73,7 +73,10 @@ def test_a_refusal_of_the_pod_itself_keeps_the_old_pod_until_it_ends(world, code
     world.kube.refusals.clear()
     assert (judge(world.settle()), world.describe_target().keep) == ("yes", "")
     assert world.told == [("CannotFailOver", "db"), ("CanFailOver", "db")]
-    assert world.events == [("cannot_fail_over", "default/deployment/db: can fail over: no (unstartable)")]
+    assert world.events == [
+        ("cannot_fail_over", "default/deployment/db: can fail over: no (unstartable)"),
+        ("can_fail_over", "default/deployment/db: can fail over: yes"),
+    ]
 
 
 def test_a_secret_that_hamgrd_may_not_read_is_checked_with_the_callers_rights(world, monkeypatch):
