@@ -13,7 +13,7 @@ from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.incidents import seconds
 from hamgr.cli.connection import open_store, target
-from hamgr.cli.name_check import parts_of, require_node, require_resource
+from hamgr.cli.name_check import is_in_given_namespace, parts_of, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event, render_events
@@ -36,7 +36,8 @@ class Wanted:
 
     def includes(self, event: Event) -> bool:
         """A node's loss and its fence are about what ran there, too."""
-        return self._is_then(event) and self.node in ("", event.node) and self._is_about(event)
+        is_there = self.node in ("", event.node) and is_in_given_namespace(event.resource)
+        return self._is_then(event) and is_there and self._is_about(event)
 
     def _is_about(self, event: Event) -> bool:
         there = event.data.get("resources")

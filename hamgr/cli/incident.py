@@ -12,7 +12,7 @@ from hamgr.api.incident import Incident
 from hamgr.api.incidents import incidents, seconds
 from hamgr.cli.connection import open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.name_check import published
+from hamgr.cli.name_check import is_in_given_namespace, published
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
 from hamgr.cli.render.incident import render_incident, render_list, what_next
@@ -41,6 +41,8 @@ def incident(ctx: click.Context, id: int | None, last: bool, since: float | None
         found, doc = read_incidents(store), published(store)
     finally:
         store.close()
+    if id is None:
+        found = tuple(one for one in found if is_in_given_namespace(*(each.resource for each in one.outages)))
     if since is not None:
         chosen = [one for one in found if seconds(one.ended) >= since]
         if output == TEXT:

@@ -64,10 +64,10 @@ def _read_namespace() -> tuple[str, bool]:
     return asked, bool(asked) and asked != find_own_namespace(target(click.get_current_context()))
 
 
-def is_in_given_namespace(workload: WorkloadStatus) -> bool:
-    """Return whether a listing shows the workload: without -n, or with hamgr's own namespace, it shows all."""
+def is_in_given_namespace(*names: str) -> bool:
+    """Return whether a listing shows an entry about these. -n hides those about workloads of other namespaces only."""
     asked, is_binding = _read_namespace()
-    return not is_binding or workload.id.startswith(f"{asked}/")
+    return not (is_binding and names) or any(name.startswith(f"{asked}/") or "/" not in name for name in names)
 
 
 def qualify_pod(store: Store, name: str) -> str:

@@ -51,17 +51,17 @@ def list_(ctx: click.Context, what: str, output: str) -> int:
     if what == "instances":
         with closing(open_store(target(ctx))) as store:
             rows = list(list_instances(fetch(store)[0], read_live(store).cib()))
+        rows = [row for row in rows if is_in_given_namespace(row["instance"])]
         rows = rows if output == TEXT else [row | {"failover": reword_for_json(row["failover"])} for row in rows]
     else:
         rows = list((_resources if what == "resources" else _nodes)(_live(ctx)))
     if output != TEXT:
         click.echo(as_document(rows, output))
         return Exit.OK
-    click.echo(
-        table(
-            [[_cell(value) for value in row.values()] for row in rows], [key.upper() for key in rows[0]] if rows else ()
-        )
-    )
+    if rows:
+        click.echo(table([[_cell(value) for value in row.values()] for row in rows], [key.upper() for key in rows[0]]))
+    else:
+        click.echo(f"No {what} found.", err=True)
     return Exit.OK
 
 
@@ -78,7 +78,7 @@ def _resources(live: Live) -> Iterator[dict[str, Any]]:
         nodes = roles_of(places, live.parts(resource.id))
         return {"resource": resource.id, "agent": agent, "in": within, "nodes": sorted(nodes)}
 
-    for workload in (each for each in live.status.protected if is_in_given_namespace(each)):
+    for workload in (each for each in live.status.protected if is_in_given_namespace(each.id)):
         yield {"resource": workload.id, "agent": "protected", "in": "", "nodes": workload.nodes}
     for top in live.cib().resources:
         yield row(top, "")

@@ -6,6 +6,7 @@ import time
 
 import click
 import pytest
+from fixtures.protected_world import ProtectedWorld
 
 from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cli import fence, kubectl, main
@@ -136,3 +137,18 @@ def test_on_windows_the_command_names_wsl(program, monkeypatch, capsys):
     monkeypatch.setattr(sys, "platform", "win32")
     assert program.main(["status"]) == 69
     assert "WSL" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("command", ["events", "incident --since 2020-01-01 -o json"])
+@pytest.mark.parametrize(("namespace", "is_shown"), [("default", True), ("hamgr-system", True), ("shop", False)])
+def test_the_history_leaves_out_the_workloads_of_other_namespaces(command, namespace, is_shown, monkeypatch, capsys):
+    world = ProtectedWorld()
+    world.time = 1.7e9
+    world.protect("db", "n3")
+    world.pass_time()
+    world.crash("n3")
+    world.pass_time()
+    keys = {f"events/{number:012}": each.to_value() for number, each in enumerate(world.events)}
+    monkeypatch.setattr(kubectl, "read_published", lambda *_: PublishedStore("main", keys))
+    assert kubectl.main([*command.split(), "-n", namespace]) == 0
+    assert ("default/deployment/db" in capsys.readouterr().out) == is_shown
