@@ -5,14 +5,17 @@ The tests share one cluster, and the last one uninstalls. PYTEST_ARGS=-s prints 
 
 import re
 import time
+from contextlib import closing
+from http.client import HTTPConnection
 
 import pytest
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
-from fixtures.real_cluster import SYSTEM
+from fixtures.real_cluster import PATIENCE_S, SYSTEM
 from fixtures.server_reports import watch_sandbox
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Peer
 from hamgr_sandbox.plain_workloads import make_deployment
+from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import node_of
@@ -30,8 +33,12 @@ def cluster(tmp_path_factory):
         )
         made.apply(make_deployment("shop"))
         made.find_user("data-shop")
+        with closing(HTTPConnection(made.sandbox.record.plan.host, REGISTRY_PORT, timeout=PATIENCE_S)) as registry:
+            registry.request("GET", "/v2/hamgr/manifests/any")  # builds the image, which a user has pushed before
+            assert registry.getresponse().status == 200
         began = time.monotonic()
         made.install("--set=profile=light,replaceAttacher=true", "--wait")
+        print(f"helm install, with the image's pull: {time.monotonic() - began:.1f} s")
         made.run_plugin("protect", "deployment/shop", "--yes")
         print(f"from helm install to a protected workload: {time.monotonic() - began:.1f} s")
         with watch_sandbox(made.sandbox.layout):
