@@ -8,6 +8,8 @@ from dataclasses import replace
 from functools import partial
 
 from hamgr.api.requests import Ban, Cleanup, Clear, Standby, TargetRole
+from hamgr.api.status import StatusDoc
+from hamgr.kube.nodes import ZONE
 from hamgr.store.errors import StoreError
 from hamgr_sandbox import processes
 from hamgr_sandbox.campaign.applications import APPLICATION, CLAIM
@@ -44,8 +46,13 @@ def put_right(harness: Harness) -> None:
         for node in status.nodes:
             if node.standby:
                 _standby(harness, node.name, on=False)
-        if status.bans:
+        if list_passing_bans(status):
             _clear(harness)
+
+
+def list_passing_bans(status: StatusDoc) -> list[str]:
+    """Return the bans that have to end. Those that keep a disk in its zone never do."""
+    return [str(ban) for ban in status.bans if ZONE not in ban.why]
 
 
 def orders_in_force(harness: Harness) -> str:

@@ -20,7 +20,7 @@ from hamgr_sandbox.campaign.evidence import EvidenceCollector
 from hamgr_sandbox.campaign.harness import Harness, Verdict
 from hamgr_sandbox.campaign.nemesis import Struck, list_victims, place, strike, undo_all
 from hamgr_sandbox.campaign.onlooker import Onlooker, has_pods, is_configured
-from hamgr_sandbox.campaign.orders import TROUBLE, Undo, orders_in_force, put_right
+from hamgr_sandbox.campaign.orders import TROUBLE, Undo, list_passing_bans, orders_in_force, put_right
 from hamgr_sandbox.campaign.partitioned_client import PartitionedClient
 from hamgr_sandbox.campaign.schedule import Fault, Kind, Levels, Schedule
 from hamgr_sandbox.client import ApiError
@@ -277,8 +277,8 @@ class Play:
             return f"a transition is under way: {status.transition}"
         if running := [fence for fence in status.fencing if fence.outcome == "pending"]:
             return f"a fence is under way: {running[0]}"
-        if status.failcounts or status.bans:
-            return f"failures or bans are on record: {status.failcounts or status.bans}"
+        if left := status.failcounts or list_passing_bans(status):
+            return f"failures or bans are on record: {left}"
         if missing := self._harness.application.missing(status):
             return missing
         if not _is_served(client, 0.0):
