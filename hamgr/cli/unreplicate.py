@@ -16,6 +16,7 @@ from hamgr.adoption.pairing import Pairing
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Switchover
+from hamgr.api.status import NodeStatus
 from hamgr.cib.instances import SUFFIX
 from hamgr.cli.adopt import Adoption
 from hamgr.cli.change import Change, check_file, difference
@@ -29,6 +30,8 @@ from hamgr.cli.release import find_unstopped
 from hamgr.cli.revisions import require_ours, write
 from hamgr.cli.switching import switch
 from hamgr.clusterfile.entries import remove_entries
+from hamgr.executor.replicas import ReplicaStatus
+from hamgr.executor.sets import has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import BUDGET, PVC, SECRET, annotations_of, labels_of, name_of, uid_of
@@ -121,16 +124,32 @@ class Unreplication:
         if (self._pair.read_primary() or 0) == self._keep:
             return
         wanted = f"{self._pairing.server}:{self._keep}"
+
+        def find_backlog() -> str:
+            attributes = self._locate(wanted).attributes
+            why = ReplicaStatus.from_attributes(wanted, attributes).text
+            if is_kept_out(wanted, attributes) or has_stopped_following(wanted, attributes):
+                raise self._refuse_disk(f"{wanted} does not follow the primary ({why})")
+            return "" if is_in_step(wanted, attributes) else f"{wanted} to catch up: {why or 'it is starting'}"
+
+        self._handover.wait(find_backlog)
+        order = Switchover(self._pairing.clone, self._locate(wanted).name, _SWITCHOVER_S, accept_loss=False)
+        switch(self._store, order, TEXT)
+
+    def _locate(self, instance: str) -> NodeStatus:
         status = published(self._store)
-        online = {node.name for node in status.nodes if node.online}
-        nodes = [node for leaf in self._pair.list_servers(status) if leaf.id == wanted for node in leaf.nodes]
-        if not online.intersection(nodes):
-            other = 1 - self._keep
-            raise AdoptionError(
-                f"cannot unreplicate {self._workload}: {wanted} does not run, so its disk may lack writes. Bring it "
-                f"back, or keep claim {self._pairing.claims[other]} with --keep {other}"
-            )
-        switch(self._store, Switchover(self._pairing.clone, nodes[0], _SWITCHOVER_S, accept_loss=False), TEXT)
+        hosts = [node for leaf in self._pair.list_servers(status) if leaf.id == instance for node in leaf.nodes]
+        if found := [node for node in status.nodes if node.online and node.name in hosts]:
+            return found[0]
+        raise self._refuse_disk(f"{instance} does not run")
+
+    def _refuse_disk(self, why: str) -> AdoptionError:
+        other = 1 - self._keep
+        may_keep = not other or SUFFIX in self._pairing.claim
+        choice = f", or keep claim {self._pairing.claims[other]} with --keep {other}" if may_keep else ""
+        return AdoptionError(
+            f"cannot unreplicate {self._workload}: {why}, so its disk may lack writes. Bring it back{choice}"
+        )
 
     def _settle_claims(self) -> None:
         report("Step 3 of 4: giving the disk back to the workload")
