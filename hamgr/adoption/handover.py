@@ -190,12 +190,15 @@ class Handover:
 
         self.wait(find_unready)
 
-    def _remove_leftovers(self) -> None:
-        """`kubectl rollout undo` must not find a gated template."""
-        sets = filter(is_adopted, self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items)
+    def delete_revisions(self, is_harmful: Callable[[Obj], bool]) -> None:
+        """Delete those of the workload's ReplicaSets that `kubectl rollout undo` must not find."""
+        sets = filter(is_harmful, self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items)
         uid = uid_of(self.workload.obj)
         own = (one for one in sets if any(o["uid"] == uid for o in listed_in(one["metadata"], "ownerReferences")))
         self._delete(_REPLICA_SET, own)
+
+    def _remove_leftovers(self) -> None:
+        self.delete_revisions(is_adopted)
 
         def find_finalizer() -> str:
             kept = (claim for claim in self.read_claims() if FINALIZER in claim["metadata"].get("finalizers", ()))

@@ -35,6 +35,7 @@ from hamgr.executor.sets import has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import BUDGET, PVC, SECRET, annotations_of, labels_of, name_of, uid_of
+from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import is_adopted
 from hamgr.protection.workloads import PROTECTED
 from hamgr.store import revisions
@@ -184,8 +185,11 @@ class Unreplication:
                     self._kube
                 )
             handover.give_back()
-        self._pairing.record_on(workload, present=False).apply(self._kube)
         other = self._pairing.claims[1 - self._keep]
+        handover.delete_revisions(lambda each: other in claims_of(each["spec"]["template"]))
+        self._pairing.record_on(workload, present=False).apply(self._kube)
+        if self._keep:
+            report(f"Warning: name claim {self._pairing.claims[1]} in your manifest too. {other} lacks later writes.")
         report(f"{workload} is a single database again, {mode}. Delete claim {other} when you no longer need it.")
 
 

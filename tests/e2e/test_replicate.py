@@ -1,11 +1,17 @@
 """A single MariaDB becomes a pair, loses each of its zones, and becomes a single database again."""
 
+import re
+import signal
+
 import pytest
+from fixtures.back_end import IS_REAL
 from fixtures.mariadb_cluster import running
-from fixtures.zoned_cluster import ZonedCluster, log
+from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster, log
 from hamgr_sandbox.demo.cluster import NAMESPACE, NotInTime
+from hamgr_sandbox.node.containers import kill_container
 
 from hamgr.kube.objects import DEPLOYMENT, PVC, SECRET, STATEFUL_SET, annotations_of, uid_of
+from hamgr.kube.volumes import claims_of
 
 pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(1200)]
 
@@ -67,6 +73,10 @@ def test_an_unsuitable_server_is_refused_or_restored_and_replicated_once_it_is_c
         def store_password(password):
             stage.request("patch", SECRET.path("mariadb", NAMESPACE), {"stringData": {"root-password": password}})
 
+        def label_manager(tool):
+            labels = {"app.kubernetes.io/managed-by": tool}
+            stage.request("patch", DEPLOYMENT.path("mariadb", NAMESPACE), {"metadata": {"labels": labels}})
+
         pod, (server,) = stage.active_pod(), stage.read(DEPLOYMENT)["spec"]["template"]["spec"]["containers"]
         store_password("outdated")
         with pytest.raises(NotInTime, match="Access denied"):
@@ -74,6 +84,12 @@ def test_an_unsuitable_server_is_refused_or_restored_and_replicated_once_it_is_c
         assert uid_of(stage.active_pod()) == uid_of(pod)
         assert len(stage.request("get", PVC.collection(NAMESPACE))["items"]) == 1
         store_password(stage.password)
+
+        label_manager("Helm")
+        with pytest.raises(NotInTime, match=r"(?s)kind: PersistentVolumeClaim.*clone: mariadb-set.*Helm manages"):
+            stage.convert("replicate")
+        assert uid_of(stage.active_pod()) == uid_of(pod)
+        label_manager(None)
 
         stage.restart_pod(containers=[server | {"args": ["--binlog-ignore-db=cache"]}])  # unseen without a binary log
         with pytest.raises(NotInTime, match=r"(?s)Restoring.*remove binlog_ignore_db"):
@@ -86,3 +102,49 @@ def test_an_unsuitable_server_is_refused_or_restored_and_replicated_once_it_is_c
         stage.convert("replicate")
         await_rows()
         stage.await_pair()
+
+
+def test_a_zone_lost_right_after_a_large_commit_is_survived_and_only_the_other_disk_may_serve_alone(tmp_path):
+    with running(ZonedCluster(tmp_path / "sandbox")) as stage, stage.writing(8) as await_rows:
+        stage.ask(
+            "CREATE TABLE demo.large (PRIMARY KEY (seq)) SELECT seq, REPEAT('a', 200) text FROM demo.seq_1_to_200000",
+            master=True,
+        )
+        stage.convert("replicate")
+        stage.sandbox.storage.hang("detach")
+        stage.ask_pod(stage.find_primary(), "UPDATE demo.large SET text = REPEAT('b', 200)")
+        stage.sandbox.crash("n1")
+        await_rows()
+        with pytest.raises(NotInTime, match="hamgr fence --confirm n1"):
+            stage.convert("unreplicate", "--keep=1")
+        stage.sandbox.storage.clear()
+        stage.wait(lambda: not any(node.unclean for node in stage.status().nodes), PATIENCE_S, "the fence")
+        with pytest.raises(NotInTime, match="with --keep 1"):
+            stage.convert("unreplicate")
+        stage.convert("unreplicate", "--keep=1")
+        stage.assert_single(1)
+        assert stage.ask("SELECT COUNT(*) FROM demo.large WHERE text LIKE 'b%'", master=True) == [(200000,)]
+        revisions = stage.request("get", f"/apis/apps/v1/namespaces/{NAMESPACE}/replicasets")["items"]
+        assert {claim for each in revisions for claim in claims_of(each["spec"]["template"])} == {stage.claims[1]}
+
+
+@pytest.mark.skipif(IS_REAL, reason="it signals a container of the stand-in")
+def test_the_commands_in_the_status_replace_a_lone_primary_whose_zone_is_lost(tmp_path):
+    with running(ZonedCluster(tmp_path / "sandbox")) as stage:
+
+        def list_commands():
+            texts = (each.text for each in stage.status().findings if each.code == "promotion-waits")
+            return [command.split() for text in texts for command in re.findall(r"`hamgr ([^`]*)`", text)]
+
+        stage.convert("replicate", "--zone=b")
+        stage.sandbox.storage.hang("detach")
+        replica = stage.sandbox.layout.node("n2") / "kubelet", NAMESPACE, "mariadb-db-1-n2", "mariadb"
+        assert kill_container(*replica, signal.SIGSTOP)
+        stage.ask_pod(stage.find_primary(), "CREATE DATABASE alone")
+        stage.sandbox.crash("n1")
+        assert kill_container(*replica, signal.SIGCONT)
+        stage.wait(list_commands, PATIENCE_S, "the advice")
+        for command in list_commands():
+            stage.order(*command, "--yes")
+        with stage.writing(1):
+            assert stage.query("SELECT @@server_id") == [(2,)]
