@@ -33,9 +33,11 @@ class Struck:
     where: str
     missed: str = ""
     is_fatal: bool = False  # it had to be survived, and no client was served
+    waited_s: float = 0.0  # for a client to be served
 
     def __str__(self) -> str:
         at = f" at {self.where}" if self.where and self.where != self.fault.where else ""
+        at += f" (waited {self.waited_s:.1f} s)" if self.waited_s else ""
         return f"{self.fault}{at}{f' (missed: {self.missed})' if self.missed else ''}"
 
 

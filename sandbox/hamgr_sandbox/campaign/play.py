@@ -347,8 +347,9 @@ def run(harness: Harness, schedule: Schedule, client: Client) -> list[Struck]:
         done, undo = _strike(harness, what)
         if what.must_survive:
             time.sleep(2 * _RECENT_S)  # or a write from before the fault would count
-            done = replace(done, is_fatal=not _is_served(client, WHOLE_TIMEOUT_S))
-            began = time.monotonic() - now
+            is_served = _is_served(client, WHOLE_TIMEOUT_S)
+            done = replace(done, is_fatal=not is_served, waited_s=time.monotonic() - began - now)
+            began += done.waited_s
         struck.append(done)
         if undo is not None:
             heapq.heappush(due, (time.monotonic() - began + what.lasts_s, next(order), undo))
