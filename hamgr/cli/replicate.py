@@ -225,7 +225,7 @@ class Replication:
         """Have the leader query the running server. The replica's Secret and claim need not exist yet."""
         found = [each for each in self._diagnose() if each.code != "start-impossible" and not number_of(each.resource)]
         self._refuse_obstacles(found)
-        for note in (each for each in found if each.code == "agent-note"):
+        for note in (each for each in found if each.code in ("agent-note", "set-needs-api-server")):
             click.echo(f"Warning: {note.text}\n", err=True)
 
     def _diagnose(self) -> list[Finding]:
