@@ -144,7 +144,8 @@ def test_the_commands_in_the_status_replace_a_lone_primary_whose_zone_is_lost(tm
         stage.sandbox.crash("n1")
         assert kill_container(*replica, signal.SIGCONT)
         stage.wait(list_commands, PATIENCE_S, "the advice")
-        for command in list_commands():
-            stage.order(*command, "--yes")
+        confirm, accept_loss = list_commands()
+        stage.order(*confirm, "--yes", "--anyway")  # the node's lease has not expired yet
+        stage.order(*accept_loss, "--yes")
         with stage.writing(1):
             assert stage.query("SELECT @@server_id") == [(2,)]
