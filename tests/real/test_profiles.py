@@ -43,6 +43,7 @@ def test_a_set_switches_profiles_there_and_back_without_a_restart_and_fails_over
         cluster.until(
             lambda: "CLUSTER OK" in cluster.run_plugin("status", "-s", check=False) and cluster.serving_node()
         )
+        cluster.until(lambda: len(list_servers()) == 2)  # a readiness probe passes later than hamgr's monitor
 
     with (
         ProtectedCluster(tmp_path / "sandbox").installed("--wait") as cluster,
