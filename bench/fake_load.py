@@ -71,12 +71,19 @@ class FakeLoad:
     def _add_database(self, number: int) -> None:
         name, namespace, node = f"db-{number}", _choose_namespace(number), self._choose_node(number)
         common, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": "fake"}, {"storage": "10Gi"}
-        bound = {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
+        bound = {
+            "annotations": {"pv.kubernetes.io/bind-completed": "yes"},
+            "finalizers": ["kubernetes.io/pvc-protection"],
+        }
         spec: Obj = common | {"resources": {"requests": size}, "volumeName": name}
-        claim = _make("v1", "PersistentVolumeClaim", name, namespace, bound, spec=spec, status={"phase": "Bound"})
-        reference = {key: claim["metadata"][key] for key in ("name", "namespace", "uid")}
+        status = {"phase": "Bound", "accessModes": ["ReadWriteOnce"], "capacity": size}
+        claim = _make("v1", "PersistentVolumeClaim", name, namespace, bound, spec=spec, status=status)
+        reference = {"apiVersion": "v1", "kind": claim["kind"]}
+        reference |= {key: claim["metadata"][key] for key in ("name", "namespace", "uid")}
         spec = common | {"capacity": size, "claimRef": reference, "csi": {"driver": _DRIVER, "volumeHandle": name}}
-        self._put("persistentvolumes", _make("v1", "PersistentVolume", name, spec=spec, status={"phase": "Bound"}))
+        kept = {"finalizers": ["kubernetes.io/pv-protection"]}  # or the controllers complete each object, for minutes
+        volume = _make("v1", "PersistentVolume", name, "", kept, spec=spec, status={"phase": "Bound"})
+        self._put("persistentvolumes", volume)
         self._put("persistentvolumeclaims", claim)
         pod = _make_pod(number, name, node, {"persistentVolumeClaim": {"claimName": name}})
         self._put("pods", pod)
@@ -95,9 +102,9 @@ class FakeLoad:
         return f"fake-{number % self._nodes}"
 
     def _renew_leases(self) -> None:
-        turn = 0
-        while not self._ended.wait(_RENEW_S / 100):
-            turn = (turn + 1) % 100
+        turn, due = 0, time.monotonic()
+        while not self._ended.wait(max(0.0, due - time.monotonic())):
+            turn, due = (turn + 1) % 100, due + _RENEW_S / 100
             for number in range(turn, self._nodes, 100):
                 self._put("leases", _make_lease(f"fake-{number}"))
 

@@ -218,12 +218,10 @@ class Cache:
         reflector = self._reflectors[kind]
         resource = labels.get(LABEL_RESOURCE) if labels and kind is POD else None
         with self._changed:
-            found = sorted((reflector.index.get(resource, {}) if resource else reflector.objects).items())
-        return [
-            obj
-            for (where, _), obj in found
-            if (namespace is None or where == namespace) and (not wanted or wanted <= labels_of(obj).items())
-        ]
+            objects = reflector.index.get(resource, {}) if resource else reflector.objects
+            keys = sorted(objects) if resource else reflector.list_keys()
+            found = [objects[key] for key in keys if namespace is None or key[0] == namespace]
+        return [obj for obj in found if wanted <= labels_of(obj).items()] if wanted else found
 
     def read_occupancy(self) -> Occupancy:
         """Return what all pods take up on the nodes."""
@@ -363,6 +361,13 @@ class _Reflector:
         self._listed_at = float("-inf")
         self._stream: WatchStream | None = None
         self._leaving_since: dict[tuple[str, str], float] = {}
+        self._sorted_keys: list[tuple[str, str]] | None = None
+
+    def list_keys(self) -> list[tuple[str, str]]:
+        """Return the namespaces and names, sorted. Call it with the cache locked."""
+        if self._sorted_keys is None:
+            self._sorted_keys = sorted(self.objects)
+        return self._sorted_keys
 
     def run(self) -> None:
         """Until the cache is stopped."""
@@ -411,6 +416,8 @@ class _Reflector:
         """Store one change; returns what was there before."""
         key = (namespace_of(obj), name_of(obj))
         self.changes += 1
+        if change in _ENDS or key not in self.objects:
+            self._sorted_keys = None
         self._reindex(key, None if change in _ENDS else obj)
         if change not in _ENDS:
             if is_terminating(obj):

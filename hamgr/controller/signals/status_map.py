@@ -88,6 +88,8 @@ class StatusMap:
 
 def _verdict(status: object) -> str:
     """For who looks at the object itself."""
+    if isinstance(status, dict):  # the longest lists have no say in it
+        status = {key: value for key, value in status.items() if key not in ("protected", "notices")}
     try:
         return VERDICTS[verdict(StatusDoc.from_value(status).found)]
     except ValueError:
