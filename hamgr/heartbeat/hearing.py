@@ -1,6 +1,7 @@
 """Whom a member hears, and since when not: bookkeeping on values; every time comes in with the call.
 
 A listener that stood still has missed what was said: silence counts only from when it listens again.
+A member that hears nobody says so, and counts as silent since then: it could not serve a client either.
 In a large cluster a member hears only its peers on the ring; the leader learns of the others from reports.
 """
 
@@ -31,6 +32,11 @@ class _Heard:
     at: float
     lived_at: float
     expected_since: float = -inf
+
+    @property
+    def deaf_s(self) -> float:
+        """For how long its sender had heard nobody."""
+        return self.beat.silent.get(self.beat.node, 0.0)
 
 
 class Hearing:
@@ -126,7 +132,13 @@ class Hearing:
             return self._me
 
     def _missed(self) -> dict[str, float]:
-        """Who hears nobody may be deaf: then it says nothing about the others."""
+        """A member that hears nobody may be deaf, so it names only itself.
+
+        Any packet ends that, or two members that had both been deaf would stay so.
+        """
+        gaps = (self._count_since(found, found.at) for node, found in self._heard.items() if node in self._peers)
+        if (deaf_s := min(gaps, default=0.0)) >= SUSPECT_S:
+            return {self._me.node: round(deaf_s, 2)}
         silent = self._measure_peers()
         missed = {node: round(seconds, 2) for node, seconds in silent.items() if seconds >= SUSPECT_S}
         return {} if len(missed) == len(silent) else missed
@@ -166,19 +178,22 @@ class Hearing:
             return self._measure_peers()
 
     def _silent_s(self, found: _Heard) -> float:
-        return max(0.0, self._looked - max(found.at, found.expected_since, self._listening_since))
+        return self._count_since(found, found.at - found.deaf_s)
+
+    def _count_since(self, found: _Heard, at: float) -> float:
+        return max(0.0, self._looked - max(at, found.expected_since, self._listening_since))
 
     def lived_at(self, node: str) -> float | None:
-        """The latest moment at which a member lived for certain; None: no heartbeat of it says."""
+        """The latest moment at which a member lived and was reached; None: no heartbeat of it says."""
         with self._lock:
             found = self._heard.get(node)
-            return found.lived_at if found is not None and isfinite(found.lived_at) else None
+            return found.lived_at - found.deaf_s if found is not None and isfinite(found.lived_at) else None
 
     def last_heard(self, node: str, id: str) -> float | None:
         """When the process that has this member key was last heard; None: never, it may not be able to tell us."""
         with self._lock:
             found = self._heard.get(node)
-            return found.at if found is not None and found.beat.id == id else None
+            return found.at - found.deaf_s if found is not None and found.beat.id == id else None
 
     def reporters(self, node: str, silence_s: float) -> frozenset[str]:
         """Who else says, in a heartbeat of just now, that it has not heard a member for so long."""

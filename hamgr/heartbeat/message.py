@@ -24,7 +24,7 @@ class Heartbeat:
 
     id: as in its member key. incarnation: of the process, greater than that of every earlier one on this node.
     sequence: greater with each heartbeat. address: HOST:PORT at which it takes heartbeats.
-    silent: the members that it does not hear, each with the seconds since it last did.
+    silent: the members that it does not hear, each with the seconds since it last did; itself if it hears none.
     """
 
     node: str

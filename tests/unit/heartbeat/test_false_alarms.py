@@ -43,3 +43,13 @@ def test_a_member_is_noticed_on_a_bad_network_as_well() -> None:
     members.dead.add("n3")
     members.run(5)
     assert {name for _, name in members.alarms} == {"n3"}
+
+
+@pytest.mark.parametrize("count", [2, 3, 5])
+def test_a_member_that_receives_nothing_is_noticed_almost_as_soon_as_a_dead_one(count):
+    members = Members(count, Trouble("none"))
+    members.run(10)
+    members.deaf.add("n2")
+    members.run(DEFAULT_SILENCE_S + 4 * INTERVAL_S)
+    assert {name for _, name in members.alarms} == {"n2"}
+    assert members.leader_alarms == []

@@ -83,7 +83,7 @@ def test_who_hears_nobody_reports_nobody() -> None:
     hearing.note(beat("n3"), 1.0)
     listening(1.0 + 2 * SUSPECT_S, 1.0, hearing)
     assert set(hearing.suspects()) == {"n2", "n3"}
-    assert hearing.next_beat().silent == {}
+    assert hearing.next_beat().silent == {"n1": 1.25}
 
 
 def test_a_report_that_is_missing_old_or_of_a_shorter_silence_is_none() -> None:
@@ -115,3 +115,17 @@ def test_a_member_key_is_outlived_by_who_was_heard_and_is_not_any_more() -> None
     assert hearing.last_heard("n2", "n2-id") == 1.0
     assert hearing.last_heard("n2", "its next process") is None
     assert hearing.last_heard("n3", "n3-id") is None
+
+
+def test_the_heartbeats_of_a_deaf_member_are_no_sign_that_it_is_back():
+    hearing = listening(5.0)
+    hearing.note(beat("n2"), 2.0)
+    hearing.note(beat("n2", 2, silent={"n2": 3.0}), 5.0)
+    assert (hearing.silent_s("n2"), hearing.last_heard("n2", "n2-id"), hearing.lived_at("n2")) == (3.0, 2.0, 2.0)
+
+
+def test_a_member_that_hears_only_a_deaf_one_does_not_call_itself_deaf():
+    hearing = listening(5.0)
+    hearing.note(beat("n2"), 2.0)
+    hearing.note(beat("n2", 2, silent={"n2": 3.0}), 5.0)
+    assert hearing.next_beat().silent == {}
