@@ -208,6 +208,8 @@ class Controller:
     def _tick_s(self) -> float:
         """After how long there is a round without an event."""
         session = self._session
+        if session is not None and 0 < (left_s := session.verdict_due_at - self._deps.clock()) < _TICK_S:
+            return left_s
         if self._blind() or not (session is None or session.calm):
             self._stirred_at = self._deps.clock()
         if self._deps.clock() < self._stirred_at + _CALM_S:

@@ -277,6 +277,11 @@ class LeaderSession:
         return self._leader.fences.running
 
     @property
+    def verdict_due_at(self) -> float:
+        """When a silent node's time to return ends; infinite if none is silent."""
+        return self._leader.node_monitor.silent_nodes.due_at
+
+    @property
     def manages_nothing(self) -> bool:
         """Whether this version cannot read the cluster file, and has read none before."""
         return bool(self._reporter.trouble) and self._parts.cluster.configuration is None

@@ -35,7 +35,6 @@ DETACH_PAUSE_S = 0.25  # a watch ends it; each look is three lists, for which th
 SAVE_RETRY_S = 0.2
 LONG_WAIT_S = 2.0
 MANY_WAITS, LATE_WAIT_S = 5, 15.0  # after so many causes in one phase, a new one is recorded only so often
-TAINT_SEEN_S = 0.1  # kube-scheduler watches nodes and pods separately
 
 log = structlog.get_logger(__name__)
 
@@ -246,8 +245,6 @@ class Run:
         else:
             acts = (act, act.beside) if act.beside else (act,)
             at_once(lambda each: effects.carry_out(self._around.kube, self.record, each, seen), acts)
-        if act.effect is Effect.KEEP_OFF:
-            self._rest(TAINT_SEEN_S)
         if act.effect in (Effect.REMOVE_IN_USE, Effect.MARK_IN_USE, Effect.RETRY_DETACH):
             self._rest(self._pause_s)  # a living kubelet may put it back, or a webhook refuse it: no tight loop then
             self._pause_s = min(self._pause_s * 1.4, LONGEST_PAUSE_S)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from math import inf
 
 from hamgr.api.status import Finding
 from hamgr.controller.disks.timing import DiskTiming
@@ -28,10 +29,11 @@ class SilentNodes:
         self._parts = parts
         self._timing = timing
         self._silences: dict[str, _Silence] = {}
+        self.due_at = inf  # when the first of the present waits ends
 
     def find_awaited(self, silent: set[str]) -> set[str]:
         """Return those of the nodes that would be lost now which still have time to return."""
-        now = self._parts.clock()
+        now, self.due_at = self._parts.clock(), inf
         for node, silence in list(self._silences.items()):
             if silence.ended is not None and now - silence.ended >= _BACK_S:
                 del self._silences[node]
@@ -56,7 +58,9 @@ class SilentNodes:
             began = now - max(0.0, parts.observations.measure_silence_s(node) - _DETECTION_S)
             self._silences[node] = _Silence(began, f"node {node} is silent and gets {wait_s:g} s to return: {why}")
             parts.recorder.emit("node_awaited", self._silences[node].text, level="warning", node=node, wait_s=wait_s)
-        return now - self._silences[node].began < wait_s
+        if is_awaited := now - self._silences[node].began < wait_s:
+            self.due_at = min(self.due_at, self._silences[node].began + wait_s)
+        return is_awaited
 
     def list_findings(self) -> Iterator[Finding]:
         return (

@@ -139,3 +139,10 @@ def test_an_election_does_not_add_to_the_wait(monkeypatch, silent_s, left_s):
     heard_at = world.time - silent_s
     monkeypatch.setattr(world.observations, "measure_silence_s", lambda _node: world.time - heard_at)
     assert time_until_fence(world, node) == pytest.approx(left_s)
+
+
+def test_the_loop_learns_when_the_wait_for_a_silent_node_ends():
+    world, node = serve("fencing: {wait: 4500ms}")
+    world.lose(node)
+    world.advance()
+    assert world.leader.node_monitor.silent_nodes.due_at == pytest.approx(world.time + 4.5)
