@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from hamgr.api.codes import ANSWERS, MOVING, UNCHECKED, YES, look_up
+from hamgr.api.codes import ANSWERS, MOVING, NO, UNCHECKED, YES, look_up
 from hamgr.api.status import Finding, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cib.instances import base_of
 
@@ -65,7 +65,11 @@ class Verdicts:
         return self._select(workload.id, *workload.nodes)
 
     def judge_workload(self, workload: WorkloadStatus) -> Verdict:
-        return judge(self.select_for_workload(workload))
+        """During a failover, what would follow the loss of the next node does not stand against this failover."""
+        found = self.select_for_workload(workload)
+        lost = {each.node for each in found if each.code == "workload-down"}
+        next_nodes = {node for pod, node in workload.pods.items() if lost and node and pod not in workload.ready} - lost
+        return judge(each for each in found if each.node not in next_nodes or look_up(each.code).answer != NO)
 
     def judge_instance(self, top: ResourceStatus, leaf: ResourceStatus) -> Verdict:
         """top: the resource that the instance belongs to. The parts of a group or set share their obstacles."""

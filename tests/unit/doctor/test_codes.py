@@ -3,8 +3,12 @@
 import ast
 from pathlib import Path
 
+import pytest
+
 import hamgr
 from hamgr.api.codes import CODES, NOTICE, YES
+from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.api.verdict import Verdicts
 from hamgr.controller.pods.audit import Kind
 
 SOURCE = {path: path.read_text() for path in Path(hamgr.__file__).parent.rglob("*.py") if path.name != "codes.py"}
@@ -26,3 +30,11 @@ def test_each_declared_code_is_used():
 def test_each_obstacle_ends_cluster_ok_and_has_a_remedy():
     obstacles = {name: code for name, code in CODES.items() if code.answer != YES}
     assert [name for name, code in obstacles.items() if code.severity == NOTICE or not code.remedy] == []
+
+
+@pytest.mark.parametrize(("node", "verdict"), [("n2", "in progress"), ("n1", "no (no-second-node)")])
+def test_during_a_failover_only_an_obstacle_to_leaving_the_lost_node_makes_the_answer_no(node, verdict):
+    workload = WorkloadStatus("default/deployment/db", 1, pods={"old": "n1", "next": "n2"})
+    down = Finding("workload-down", "", resource=workload.id, node="n1")
+    status = StatusDoc("test", findings=(down, Finding("no-second-node", "", resource=workload.id, node=node)))
+    assert str(Verdicts(status).judge_workload(workload)) == verdict
