@@ -59,6 +59,8 @@ class ReplicatedMariaDbAgent(InstanceMonitor):
 
     def start(self, ctx: ActionContext) -> ActionResult:
         """OK once the server answers, or while a copy of the data is made that takes longer: read-only in any case."""
+        with self._guard:
+            self._joining.add(ctx.instance)
         if (waits := self._check_start_order(ctx)) is not None:
             return waits
         result = super().start(ctx)

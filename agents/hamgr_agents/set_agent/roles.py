@@ -58,6 +58,7 @@ class InstanceRoles(SetAccess):
         super().__init__()
         self._gave_way: set[str] = set()  # instances, since one of their set was last seen promoted
         self._refused: dict[str, _Refusal] = {}
+        self._joining: set[str] = set()  # instances that have followed no primary since their start
         self._applying: dict[str, float] = {}
         self._late_clients: dict[str, LateClients] = {}  # by instance, since its last demotion
 
@@ -66,6 +67,8 @@ class InstanceRoles(SetAccess):
         by_order = bool(self._accepted_by(ctx))
         if record.master is None and not by_order:
             return SCORE_FIRST if ctx.number == 0 else None
+        if state.fit and _has_primary(ctx) and not ctx.meta.get("order_successor"):
+            self._note_joined(ctx.instance)
         if self._is_refused(ctx):
             return SCORE_NEVER
         if by_order and ctx.meta["order_successor"] != ctx.instance:  # the order's location is not on its node
@@ -78,11 +81,18 @@ class InstanceRoles(SetAccess):
             return SCORE_BEHIND
         return RELUCTANT if self._may_lack_writes(ctx, record) else FIT
 
+    def _note_joined(self, instance: str) -> None:
+        """End a refusal from the set's start. Only a failed switchover needs a pause before the next attempt."""
+        with self._guard:
+            if instance in self._joining:
+                self._joining.remove(instance)
+                self._refused.pop(instance, None)
+
     def _may_lack_writes(self, ctx: ActionContext, record: SetRecord) -> bool:
         """Whether nobody is promoted, and the last master has gone on alone or this one has given way to another. That
         holds while the other one is down: it may be on its way to the only node where the role can be."""
         with self._guard:
-            if any(peer.role == PROMOTED and not peer.lost for peer in ctx.peers):
+            if _has_primary(ctx):
                 self._gave_way.discard(ctx.instance)
                 return False
             gave_way = ctx.instance in self._gave_way
@@ -258,6 +268,10 @@ class InstanceRoles(SetAccess):
             rc = Ocf.NOT_RUNNING if isinstance(error, NoPod) else Ocf.ERR_GENERIC  # taken away: it has not broken down
             return ActionResult(rc, f"{ctx.instance} cannot be demoted: {said(error)}")
         return ActionResult(Ocf.OK, reason, heard=True)
+
+
+def _has_primary(ctx: ActionContext) -> bool:
+    return any(peer.role == PROMOTED and not peer.lost for peer in ctx.peers)
 
 
 def _is_stopped_next(ctx: ActionContext) -> bool:

@@ -76,6 +76,20 @@ def test_who_was_refused_is_not_asked_again_for_a_minute(refused: tuple[Replicat
     assert score(agent, replace(ctx, clock=lambda: 1061.0)) == 100
 
 
+def test_a_refusal_at_the_start_of_a_set_ends_once_the_replica_follows_the_primary(
+    refused: tuple[ReplicatedMariaDbAgent, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """With zonal disks, the status said for a minute that the healthy pair could not fail over."""
+    agent, ctx = refused
+    starting = replace(ctx, peers=(replace(MASTER, role=UNPROMOTED), REPLICA))
+    monkeypatch.setattr(agent, "_check_start_order", lambda _: ActionResult(Ocf.OK))
+    agent.start(starting)
+    agent.promote(starting)
+    assert [score(agent, each) for each in (starting, ctx)] == ["-INFINITY", 100]
+    agent.promote(ctx)
+    assert score(agent, ctx) == "-INFINITY", "a failed switchover is not repeated at once"
+
+
 def test_a_refusal_ends_when_the_node_of_the_better_one_is_lost(refused: tuple[ReplicatedMariaDbAgent, Any]) -> None:
     agent, ctx = refused
     assert score(agent, replace(ctx, peers=(replace(MASTER, lost=True), REPLICA))) == 2
