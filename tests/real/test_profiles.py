@@ -26,7 +26,7 @@ def crash_host(cluster, clients, name):
 def switch(cluster, profile):
     said = cluster.run_plugin("switch-profile", profile, "--yes")
     cluster.profile = profile
-    cluster.install("--set=etcd.size=1Gi", f"--set=profile={profile}", "--wait")
+    cluster.install("--set=etcd.size=1Gi", f"--set=profile={profile}", "--wait", "--timeout=2m")
     cluster.run_plugin("wait")
     cluster.await_hamgr()
     return said

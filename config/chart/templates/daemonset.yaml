@@ -53,6 +53,8 @@ spec:
               labelSelector:
                 matchLabels: {{- include "hamgr.selector" . | nindent 18 }}
                   app.kubernetes.io/component: hamgrd
+                # Not the DaemonSet's pods: in a switch of profiles, they would stay Pending for 5 minutes (kubernetes#134393).
+                matchExpressions: [{key: pod-template-hash, operator: Exists}]
       # A fenced node that is back may be the only one left, and only hamgrd lifts these taints.
       tolerations:
         - {key: hamgr.io/fenced, operator: Exists}
