@@ -21,7 +21,7 @@ from fixtures.waiting import wait_until
 
 from hamgr.cli.relay import _connect
 from hamgr.daemon.settings import load_settings
-from hamgr.kube.affinity import why_not_for_pod
+from hamgr.kube.affinity import matches_selector, why_not_for_pod
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreError
 from hamgr.store.store import Store
@@ -335,3 +335,11 @@ def test_the_light_profile_has_nothing_of_etcd_or_the_host(tmp_path):
     settings = load_settings(tmp_path / "hamgrd.yaml")
     assert (settings.store, settings.host_access, settings.kubernetes.namespace) == ("kubernetes", False, "ha")
     assert "data" not in one(objects, "Secret", "hamgr-store-main"), "an upgrade or a sync would overwrite it"
+
+
+def test_the_light_profiles_pods_repel_each_other_but_not_those_of_the_etcd_profile():
+    light = one(rendered(LIGHT)[0], "Deployment", "hamgr")["spec"]["template"]
+    other = one(rendered(THREE)[0], "DaemonSet", "hamgr")["spec"]["template"]
+    (term,) = light["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert matches_selector(term["labelSelector"], light["metadata"]["labels"] | {"pod-template-hash": "abc"})
+    assert not matches_selector(term["labelSelector"], other["metadata"]["labels"])
