@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -35,6 +35,7 @@ from hamgr.store.shared import StoredRecord
 _CHEAP_S = 0.05  # of CPU; such checks are repeated for every status
 _SHARE = 0.02  # of a processor, for costlier ones
 _NODES_SHOWN, _NODES_SHOWN_IN_ALL = 12, 1200
+_OF_PLACEMENT = ("no-failover", "no-second-node", "no-room")
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +63,7 @@ class Checkup:
         self.labels: LabelWatch | None = None
         previous, tell = _read_status(deps), background.kube_events.tell
         self._events = VerdictEvents(tell, previous)
+        self._inherited = [each for each in previous.findings if each.code in _OF_PLACEMENT]
         if (kube := deps.executor_deps.kube) is None or deps.cache is None:
             return
         pulls = AdvancePulls(background.images, parts.clock)
@@ -81,8 +83,12 @@ class Checkup:
         has_news, self._has_news = self._has_news, False
         return has_news
 
-    def prepare(self, *, is_failing_over: bool) -> Callable[[StatusDoc], StatusDoc]:
-        """Note the leader's state. Return the function that adds the findings, in another thread."""
+    def prepare(self, *, is_failing_over: bool, is_settled: bool = True) -> Callable[[StatusDoc], StatusDoc]:
+        """Note the leader's state. Return the function that adds the findings, in another thread.
+
+        is_settled: this leader knows where its resources could go. Until then, the last leader's obstacles stand.
+        """
+        self._inherited = [] if is_settled else self._inherited
         cluster, is_known = self._parts.cluster, self._catalog is None or self._catalog.is_complete
         if self.rehearsals is None or cluster.file is None or not is_known:
             return self._add_findings
@@ -123,6 +129,7 @@ class Checkup:
         found = chain(
             check_labels(self._catalog) if self._catalog else (),
             result.findings if result else (),
+            _select_unmoved(self._inherited, status),
             *(rehearsed.get(name, ()) for name in names),
             (Finding(NOT_CHECKED, f"{name} is not checked yet", resource=name) for name in unchecked),
         )
@@ -149,6 +156,12 @@ def _check(facts: Facts) -> _Result:
     return _Result(
         facts, tuple(each for each in found if each.resource not in stopped), other_nodes, describe_zones(facts)
     )
+
+
+def _select_unmoved(findings: Iterable[Finding], status: StatusDoc) -> Iterator[Finding]:
+    leaves = ((top, leaf) for top in status.resources for leaf in top.leaves())
+    places = {(name, node) for top, leaf in leaves for name in (top.id, leaf.id) for node in leaf.nodes}
+    return (each for each in findings if (each.resource, each.node) in places)
 
 
 def _list_lone_primaries(status: StatusDoc) -> Iterator[str]:

@@ -252,7 +252,9 @@ class Reporter:
         )
         situation = self._outlook.situation() if self._outlook.is_complete else None
         steps = [self._extend()] if self._extend else []
-        steps += [self._checkup.prepare(is_failing_over=bool(self._fences.running))] if self._checkup else []
+        if self._checkup is not None:
+            is_settled = situation is not None
+            steps.append(self._checkup.prepare(is_failing_over=bool(self._fences.running), is_settled=is_settled))
 
         def fill_in() -> StatusDoc:
             return reduce(lambda document, step: step(document), steps, draft.filled_in())

@@ -1,8 +1,9 @@
 """Dry runs and image pulls: what they may conclude, and what they cost."""
 
 import pytest
-from fixtures.checked_world import CheckedWorld
+from fixtures.checked_world import ADOPTED_MODE, CheckedWorld
 
+from hamgr.api.status import Finding
 from hamgr.api.verdict import Verdicts
 from hamgr.cli import own_checks
 from hamgr.cli.render.status import render_oneline
@@ -104,6 +105,15 @@ def test_a_new_leader_holds_the_fence_by_its_predecessors_rehearsal(world):
     world.lead()
     assert "violates PodSecurity" in world.describe_target().keep
     assert (judge(world.publish()), len(world.told)) == ("no (unstartable)", 1)
+
+
+def test_a_new_leader_does_not_say_yes_before_it_knows_where_a_resource_could_go():
+    world = CheckedWorld(ADOPTED_MODE).start()
+    banned = Finding("no-failover", "it is banned from all other nodes", resource="db", node="n1")
+    world.store.values["status"] = world.settle().with_more([banned]).to_value()
+    world.lead()
+    assert (judge(world.publish(is_settled=False)), world.told) == ("no (no-failover)", [])
+    assert judge(world.publish()) == "yes"
 
 
 def test_every_change_of_a_rehearsal_is_a_dry_run(world):
