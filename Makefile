@@ -175,7 +175,7 @@ campaign-scheduler: setup ## compare hamgr with crm_simulate on N (10000) genera
 bench-scheduler: setup ## compare the scheduler with crm_simulate: process time, CPU, growth
 	@$(BIN)/python bench/scheduler.py $(BENCH_ARGS)
 
-bench-cloud: setup-real ## a host crash with fast and slow storage, beside a plain Deployment; draws docs/failover.svg (root; about 25 minutes)
+bench-cloud: setup-real ## five losses of a host for each mode on slow disks, beside plain Deployments; draws docs/failover.svg (root; about 45 minutes; BENCH_ARGS=--resume continues)
 	@$(BIN)/python bench/cloud_storage.py $(BENCH_ARGS)
 
 .PHONY: bench-replication
