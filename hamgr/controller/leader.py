@@ -182,6 +182,8 @@ class Leader:
             assert self._cluster.file is not None
             self.catch_up()
             for node in holders:  # as if it had been alive until now, so that only its silence can get it fenced
+                earlier = self.fences.last_of(node)  # from before it was forgotten; it says nothing about now
+                self._cluster_state.settle_fence(node, earlier.id if earlier else "")
                 self._cluster_state.set_configured(node, {WATCHED_ONLY: "true"})
                 self._cluster_state.set_membership(node, MembershipState.KUBELET)
                 self._cluster_state.update(node, history.member_up)

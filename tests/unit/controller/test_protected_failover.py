@@ -307,3 +307,21 @@ def test_an_open_incident_names_who_takes_the_time(world):
     assert f"and all the time since: {outage.spending}" in " ".join(
         render_incident(read_incident(world), StatusDoc("test")).split()
     )
+
+
+def test_a_fence_from_before_a_node_was_forgotten_is_not_applied_when_it_is_watched_again():
+    world = ProtectedWorld()
+    world.add_node("n4")
+    world.protect("db", "n4")
+    world.pass_time()
+    world.silent["n4"] = world.time - 20
+    free_disk(world, "n4")
+    start_next_pod(world)
+    world.silent.clear()
+    world.cluster_state.forget_node("n4")
+    world.pass_time()
+    world.lead()
+    world.protect("other", "n4")
+    world.pass_time()
+    assert (world.cluster_state.membership("n4"), world.fencer.running) == ("kubelet", {})
+    assert not world.failovers.are_running
