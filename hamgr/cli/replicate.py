@@ -69,6 +69,7 @@ from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
 from hamgr.kube.rights import Right
 from hamgr.kube.services import selects
 from hamgr.kube.volumes import SELECTED_NODE
+from hamgr.planner.node_set import WATCHED_ONLY
 from hamgr.protection.workloads import LABEL_PROTECT, format_id
 from hamgr.store.errors import StoreError
 from hamgr.store.membership import MEMBERS, members_of
@@ -189,7 +190,8 @@ class Replication:
 
     def _make_claim(self, wishes: Wishes) -> Obj:
         status, first = published(self._store), self._pair.read_claims()[0]
-        members = [node.name for node in status.nodes if node.online and not node.standby]
+        usable = (node for node in status.nodes if not node.standby and WATCHED_ONLY not in node.attributes)
+        members = [node.name for node in usable if node.online]
         members = members or list(members_of(self._store.read(MEMBERS)))
         node, self._zone = choose_node(
             self._kube, self._workload, first, members, wishes.zone, same_zone=wishes.same_zone

@@ -37,6 +37,7 @@ from hamgr.kube.host import HostView
 from hamgr.kube.objects import LABEL_RESOURCE, POD, SERVICE, Obj, home_of, instance_of, is_terminating
 from hamgr.kube.pods import PodState, is_parked, judge_pod, node_of
 from hamgr.kube.services import format_address
+from hamgr.planner.node_set import WATCHED_ONLY
 from hamgr.planner.placement.node_bans import is_ours
 from hamgr.planner.placement.stage import drop_repaired_failures
 from hamgr.scheduler.state.constants import ROLE_NAMES, STARTED, STOPPED, UNPROMOTED, Variant
@@ -170,7 +171,7 @@ def _node(node: Node, seen: NodeStatus) -> NodeStatus:
         seen,
         online=node.online,
         unclean=node.unclean,
-        standby=node.standby,
+        standby=node.standby and WATCHED_ONLY not in node.attributes,  # it only keeps resources off such a node
         standby_onfail=node.standby_onfail,
         maintenance=node.maintenance,
         pending=node.pending,

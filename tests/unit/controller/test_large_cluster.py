@@ -3,6 +3,7 @@
 from unittest.mock import patch
 
 import pytest
+from fixtures.desk import Desk
 from fixtures.leader_world import at_once
 from fixtures.protected_world import READY, ProtectedWorld
 
@@ -60,6 +61,10 @@ def test_the_kubelet_of_every_watched_node_is_dialed_in_turn(world):
     with spy_on(world.parts.observations._kubelets, "get_to_know") as dial:
         world.pass_time(8)
     assert {name_of(call.args[0]) for call in dial.call_args_list} >= set(WATCHED)
+
+
+def test_the_status_calls_a_watched_node_online_and_not_in_standby(world):
+    assert {(node.online, node.standby) for node in Desk(world).look().nodes} == {(True, False)}
 
 
 def test_a_stream_of_changes_does_not_make_each_reader_join_all_workloads_again(world):
