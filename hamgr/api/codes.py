@@ -75,6 +75,7 @@ _OBSTACLES = {
     "no-failover": Code(WARNING, NO, "Make another node available to it"),
     "no-room": Code(WARNING, WAIT, "Make room, give the pod a higher priority, or add a node", UNTIL_NOT_READY),
     "no-second-node": Code(WARNING, NO, _ADD_NODE, UNTIL_NOT_READY),
+    "no-usable-node": Code(WARNING, NO, "Run hamgrd on its node, or add that node to the cluster file", refuses=True),
     "set-unreachable": Code(WARNING, NO, "Let the leader connect to the instance"),
     "unrecorded-instance": Code(WARNING, NO, "Run `hamgr config restore`, or delete the pod"),
     "unstartable": Code(WARNING, NO, "Correct the template, or the policy, quota or Secret", KEEP_POD),

@@ -15,11 +15,13 @@ from hamgr.doctor import casualties, fencing, light, protected, services, zones
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
+from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
 from hamgr.protection.replacement import report_destinations
 
 VOLUME_UNUSABLE = "volume-unusable"
 _QUORUM_OF = 3
+_OUTSIDE = "it fits, but needs a hamgrd or an entry under `nodes` in the cluster file"
 
 
 def check_rights(facts: Facts) -> Iterator[Finding]:
@@ -77,9 +79,21 @@ def check_replacements(facts: Facts) -> Iterator[Finding]:
 
 def check_nodes(facts: Facts) -> Iterator[Finding]:
     """A running instance of a clone needs no other node. Anything else needs one beside its own."""
-    for subject in (each for each in facts.resources if each.needs_node or not each.node):
+    usable = {node.name for node in facts.cib.nodes}
+    for subject in (each for each in facts.resources if each.needs_node or each.node not in usable):
         found, is_last_resort = facts.place_resource(subject)
         node = subject.node
+        if node and node not in usable and not found.fitting:
+            text = (
+                f"hamgr could not start {subject.id}: its node {node} is not in hamgr's cluster, and no node there "
+                f"fits the pod and its disk. Run hamgrd on {node}, or add it to `nodes` in the cluster file"
+            )
+            yield Finding("no-usable-node", text, resource=subject.id, node=node)
+            continue
+        if not found.fitting:
+            others = set(map(name_of, facts.cache.list(NODE))) - usable
+            unused = facts.judge.forecast.place(subject.pod, list(subject.volumes.values()), "", others).fitting
+            found = replace(found, refusals={**dict.fromkeys(unused, _OUTSIDE), **found.refusals})
         if not node and subject.needs_node and len(found.fitting) == 1:
             node, found = found.fitting[0], replace(found, fitting=())
         yield from report_destinations(subject.id, node, found)

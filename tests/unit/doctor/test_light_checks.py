@@ -3,13 +3,15 @@
 from dataclasses import replace
 
 import pytest
-from fixtures.checked_world import CheckedWorld
+from fixtures.checked_world import ADOPTED_MODE, SET_MODE, CheckedWorld
 from hamgr_sandbox.examples import EXAMPLES
 
+from hamgr.api.codes import look_up
 from hamgr.cli.cluster_file import read_valid
 from hamgr.cluster.light_profile import find_unsupported, warn_about_sets
-from hamgr.doctor.checks import CHECKS
+from hamgr.doctor.checks import CHECKS, check_nodes
 from hamgr.doctor.facts import Survey
+from hamgr.kube.objects import NODE
 from hamgr.store.config import StoreConfig
 
 
@@ -52,3 +54,18 @@ def test_a_local_resource_is_refused():
     assert find_unsupported(file) == [
         "the light profile cannot run web: its agent systemd:nginx needs hamgr-execd on the host, and etcd"
     ]
+
+
+@pytest.mark.parametrize("mode", [ADOPTED_MODE, SET_MODE])
+@pytest.mark.parametrize(("outside", "code"), [(["n1", "n2"], "no-usable-node"), (["n2"], "no-second-node")])
+def test_the_doctor_names_the_node_that_a_resource_needs_and_hamgr_may_not_use(mode, outside, code):
+    world = CheckedWorld(mode)
+    world.cache.change(NODE, "n2", metadata={"labels": {"zone": "a"}})
+    world.spec["nodeSelector"] = {"zone": "a"}
+    world.start().settle()
+    facts = world.checkup._result.facts
+    cib = replace(facts.cib, nodes=tuple(node for node in facts.cib.nodes if node.name not in outside))
+    (finding,) = check_nodes(replace(facts, cib=cib))
+    assert (finding.code, look_up(code).refuses) == (code, "n1" in outside)
+    assert outside[0] in finding.text
+    assert "hamgrd" in finding.text
