@@ -376,3 +376,9 @@ def test_commands_use_only_the_activity_of_the_current_leader():
     for leader, expected in ((world.parts.leader_id, {"db": "n3"}), ("another", {})):
         entries = {ACTIVITY: Entry(world.etcd.values[ACTIVITY], 1, 1), "leader": Entry({"id": leader}, 1, 1)}
         assert read_activity(entries, world.cluster_state.records).warm_pods == expected
+
+
+def test_why_finds_an_adopted_workload_by_its_kubernetes_name(monkeypatch):
+    entry = "{id: db, agent: pod, params: {template_from: deployment/shop}}"
+    world = World.at_rest(f"cluster: test\nnodes: [n1, n2, n3]\nresources: [{entry}]")
+    assert ask_why(world, monkeypatch, "deployment/shop").startswith("db is Started on")
