@@ -14,7 +14,7 @@ from hamgr.api.incident import seconds as seconds
 from hamgr.api.incident import text_of as text_of
 from hamgr.api.promotion_verdict import Numbered, judge_promotions
 from hamgr.api.status import CLIENTS, DISK, FenceStatus, some_of
-from hamgr.api.workload_outages import list_workload_outages
+from hamgr.api.workload_outages import find_last_service, list_workload_outages
 
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
 _AFTERMATH_S = 5.0
@@ -385,9 +385,8 @@ def _since(story: _Story, interrupted: Sequence[Decision], parts: set[str]) -> l
     known: list[tuple[float, str, bool]] = []
     for source in sorted(sources & story.lost.keys()):
         noted = story.lost[source]
-        heard = noted.event.data.get("served_at", noted.event.data.get("heard_at"))
         noticed = (noted.at, f"{source} was detected as lost", False)
-        known.append((heard, f"{source} last responded", True) if heard else noticed)
+        known.append(find_last_service(noted.event) or noticed)
     for noted in story.of("operation", "ailing"):
         if noted.event.resource in parts:
             known += _seen_to_end(noted)
@@ -556,7 +555,7 @@ def _data(story: _Story, outages: Sequence[Outage], readings: Sequence[Numbered]
         return "Nothing was moved." if story.is_unwatched else "No application was interrupted.", True
     sets = {one["whole"] for one in story.decisions if one.get("copies") and interrupts(one)}
     isolated = {noted.event.node for noted in story.of("isolated")}
-    if unproved and not (isolated >= unproved.keys() and all(one.resource in sets and one.until for one in outages)):
+    if unproved and not (isolated >= unproved.keys() and sets and all(one.until for one in outages)):
         text = f"Not known yet: {' and '.join(unproved)} is not confirmed to have stopped writing."
         return (
             f"{text} To prevent two writers, no resource starts elsewhere before its disks are confirmed detached.",

@@ -48,11 +48,19 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
     return Outage(down.resource, text_of(since), by, up.at, round(seconds(up.at) - since, 3), False, is_bound, spent)
 
 
+def find_last_service(loss: Event) -> tuple[float, str, bool] | None:
+    """Return until when a lost node certainly served. A node that receives nothing still sends a sign of life."""
+    heard_at = loss.data.get("heard_at")
+    if not (at := loss.data.get("served_at", heard_at)):
+        return None
+    return at, f"{loss.node} {'certainly still served' if heard_at and heard_at > at + 1 else 'last responded'}", True
+
+
 def _find_start(down: Event, loss: Event | None) -> tuple[float, str, bool]:
     """Return the earliest sign of the outage, what it was, and whether the outage cannot have begun before it."""
     signs = [(seconds(down.at), f"it was found down on {down.node}", False)]
-    if heard := loss and loss.data.get("served_at", loss.data.get("heard_at")):
-        signs.append((heard, f"{down.node} last responded", True))
+    if loss and (sign := find_last_service(loss)):
+        signs.append(sign)
     if since := down.data.get("since"):
         signs.append((since, str(down.data.get("since_by")), bool(down.data.get("bound"))))
     return min(signs)

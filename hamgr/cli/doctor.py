@@ -25,7 +25,7 @@ from hamgr.cli.status import fetch_checked
 
 DIAGNOSIS_S = 90.0
 BY_CALLER = "next pods, with your rights"
-_FAILED = "Not everything can fail over at once: see FAIL above."
+_FAILED = "Something cannot fail over, or only after a wait: see FAIL above."
 
 
 def render_diagnosis(diagnosis: Diagnosis) -> str:

@@ -20,7 +20,7 @@ def check_detection(facts: Facts) -> Iterator[Finding]:
         if subject.node and subject.node not in facts.members and subject.node not in facts.judge.down:
             text = (
                 f"{subject.id} runs on {subject.node}, which has no hamgrd, so a crash there is noticed after up to "
-                f"12 s instead of 2 (25 s if the kubelet's port is closed). {remedy}"
+                f"14 s instead of 2 (25 s if the kubelet's port is closed). {remedy}"
             )
             yield Finding("slow-detection", text, resource=subject.id)
 

@@ -107,7 +107,7 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
     zones = [zone for zone in _list_zones(facts) if zone.members]
     if len(zones) < 2:
         return
-    yield from (_report_loss(zone) for zone in zones if set(zone.members) <= set(facts.judge.down))
+    yield from (_report_loss(facts, zone) for zone in zones if set(zone.members) <= set(facts.judge.down))
     for primary, replicas in _list_sets(facts):
         clone = facts.configured.clones[base_of(primary.id)]
         used = [zone for zone in zones if any(each.node in zone.nodes for each in (primary, *replicas))]
@@ -123,10 +123,13 @@ def check_zones(facts: Facts) -> Iterator[Finding]:
                 yield Finding("zone-stops-writes", text, resource=clone)
 
 
-def _report_loss(zone: _Zone) -> Finding:
+def _report_loss(facts: Facts, zone: _Zone) -> Finding:
+    sets = (f"{facts.configured.clones[base_of(each.id)]} on {each.node}" for each, _ in _list_sets(facts))
+    serving = f" A primary runs outside it: {names}." if (names := some_of(list(sets))) else ""
     text = (
-        f"zone {zone.name} is lost, with {some_of(zone.members)}. A database whose disk is there returns with the "
-        "zone. If a fence hangs or is held, check that the node is off and run `hamgr fence --confirm NODE`"
+        f"zone {zone.name} is lost, with {some_of(zone.members)}.{serving} An instance whose disk is there returns "
+        "with the zone. If a database waits for a fence that hangs or is held, check that the node is off and run "
+        "`hamgr fence --confirm NODE`"
     )
     return Finding("zone-lost", text)
 

@@ -21,6 +21,7 @@ _DIGEST = re.compile(r"\b(csi-[0-9a-f]{8})[0-9a-f]{56}\b")
 STEP_LABELS = {"ordered": "requested"}
 """The steps whose label differs from their code in JSON."""
 
+_ROUNDING_S = 0.002
 _WAITED = {
     "noticed": "noticing",
     "failed": "noticing",
@@ -44,19 +45,20 @@ class Phase(NamedTuple):
 
 
 def phases(incident: Incident) -> tuple[Phase, ...]:
-    """Where the time went, until the last instance was up again."""
+    """Where the time went, until the incident ended. The later return of a node or a replica does not count."""
     found: list[Phase] = []
     at_s, fences = 0.0, False
     if incident.outages and all(outage.spent for outage in incident.outages):
         for owner, took_s in max(incident.outages, key=lambda outage: sum(outage.spent.values())).spent.items():
             found.append(Phase(owner, at_s, at_s := at_s + took_s))
         return tuple(found)
+    is_over = bool(incident.outages) and all(outage.until for outage in incident.outages)
     for step in incident.steps:
         fences = step.kind == "fence" or (fences and step.kind not in ("proved", "back"))
         name = _WAITED.get(step.kind)
         if fences and name in ("noticing", "deciding"):  # nobody has waited for what was new meanwhile
             name = "fencing"
-        if name is None or step.at_s <= at_s:
+        if name is None or step.at_s <= at_s or (is_over and step.at_s > incident.took_s + _ROUNDING_S):
             continue
         if found and found[-1].name == name:
             found[-1] = found[-1]._replace(until_s=step.at_s)

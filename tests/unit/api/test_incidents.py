@@ -526,6 +526,8 @@ def test_a_replication_proof_answers_for_the_data_while_the_fence_runs():
     log = a_master_is_lost(Log())
     log.add(12, "isolated", "db:0 on n1 can acknowledge no more writes", node="n1", resource="db:0")
     promoted(log, 14, "db:1", "n2", "why", has_all=True)
+    log.add(14, "decision", "x", resource="writes", whole="writes", action="move", source="n1", dest="n2")
+    log.start(15, "writes", "service", "n2")
     (one,) = incidents(log.events, [fence(11, "pending")])
     assert (one.over, one.data) == (False, "No acknowledged write was lost: why.")
 
@@ -558,3 +560,15 @@ def test_a_node_that_could_still_send_served_only_until_it_last_answered():
     log.add(10, "workload_down", f"{name} is down", "warning", "n1", name, claims=["data"])
     log.add(20, "workload_up", f"{name} has failed over", node="n2", resource=name, source="n1")
     assert [(each.took_s, each.served) for each in incidents(log.events, [])[0].outages] == [(19, True)]
+
+
+def test_the_time_spent_does_not_grow_when_the_old_primary_returns():
+    log = a_master_is_lost(Log())
+    promoted(log, 14, "db:1", "n2", "why", has_all=True)
+    (before,) = incidents(log.events, [fence(11)])
+    log.add(20, "node", "node n1 is a member", node="n1", before="fenced", now="member")
+    of_set(log, 20, "db:0", "start", "", "n1")
+    log.start(30, "db:0", "mariadb-replicated", "n1")
+    (after,) = incidents(log.events, [fence(11)])
+    assert after.steps[-1].kind == "application"
+    assert phases(after) == phases(before)

@@ -139,3 +139,8 @@ def test_a_stateful_set_keeps_its_pods_in_other_zones():
 
 def test_a_pair_in_one_zone_moves_if_its_disks_have_no_zone():
     assert describe_zones(collect_pair("aba", ""))[0].effects["mariadb"].startswith("it moves to another zone")
+
+
+def test_the_finding_of_a_lost_zone_names_the_primary_that_runs_elsewhere():
+    found = {each.code: each.text for each in check_zones(collect_pair("abc", "", down=["n3"]))}
+    assert "A primary runs outside it: mariadb-set on n1." in found["zone-lost"]
