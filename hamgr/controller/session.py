@@ -355,8 +355,9 @@ class LeaderSession:
         fencing = {record.target.node for record in self.fences_under_way}
         down = ((node, state) for node, state in self._parts.cluster_state.memberships.items() if state not in UP)
         lost = [node for node, state in down if node in fencing or state is MembershipState.FENCED]
-        if self._background.attacher_lease is not None:
-            self._background.attacher_lease.note_lost(lost)
+        if (lease := self._background.attacher_lease) is not None:
+            lease.note_lost(lost)
+            lost = [node for node in lost if not lease.is_release_ahead(node)]
         self._background.attachers.note_lost(lost)
         for chore in self._background.chores:
             while chore.news:

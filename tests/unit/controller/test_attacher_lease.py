@@ -77,3 +77,29 @@ def test_without_the_right_the_status_only_names_the_wait():
     cluster.cache.remove(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n1"))
     cluster.chore.run_once()
     assert cluster.chore.findings == ()
+
+
+def lose_holder_before_its_detach(**options):
+    cluster = Cluster(**options)
+    cluster.attach("n1")
+    cluster.chore.note_lost([])
+    cluster.chore.note_lost(["n1"])
+    return cluster
+
+
+def test_the_replacement_waits_until_the_lease_can_be_released_and_no_longer():
+    cluster = lose_holder_before_its_detach()
+    cluster.time += 5.9
+    assert cluster.chore.is_release_ahead("n1")
+    cluster.renew("csi-1")
+    cluster.list_releases(0.1)
+    assert not cluster.chore.is_release_ahead("n1")
+
+
+def test_without_the_right_the_replacement_waits_for_nothing():
+    assert not lose_holder_before_its_detach(granted=()).chore.is_release_ahead("n1")
+
+
+def test_the_lease_is_read_often_even_before_the_fence_has_asked_for_the_detach():
+    cluster = lose_holder_before_its_detach()
+    assert (cluster.list_releases(6), cluster.chore.pause_s) == ([], 0.25)
