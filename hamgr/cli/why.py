@@ -119,13 +119,12 @@ def _find_borrower(store: Store, reference: str) -> str:
         namespace, kind, name = parse_reference(reference)
     except ValueError:
         return ""
+    status, ending = published(store), f"/{format_id(namespace, kind, name).lstrip('/')}"
 
     def is_meant(workload: str) -> bool:
-        return f"/{workload}".endswith(f"/{format_id(namespace, kind, name).lstrip('/')}") and is_in_given_namespace(
-            workload
-        )
+        return f"/{workload}".endswith(ending) and is_in_given_namespace(workload)
 
-    if any(is_meant(each.id) for each in published(store).protected):
+    if status.has_only_workloads or any(is_meant(each.id) for each in status.protected):
         return ""
     sources = ((base_of(each.id), source_of(each)) for each in primitives(read_live(store).cib()))
     found = {resource for resource, source in sources if source and is_meant("/".join(source))}

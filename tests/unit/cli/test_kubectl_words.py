@@ -8,7 +8,7 @@ import click
 import pytest
 from fixtures.protected_world import ProtectedWorld
 
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
+from hamgr.api.status import Finding, NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cli import fence, kubectl, main
 from hamgr.cli.exits import CommandError
 from hamgr.cli.group import LazyGroup
@@ -152,3 +152,10 @@ def test_the_history_leaves_out_the_workloads_of_other_namespaces(command, names
     monkeypatch.setattr(kubectl, "read_published", lambda *_: PublishedStore("main", keys))
     assert kubectl.main([*command.split(), "-n", namespace]) == 0
     assert ("default/deployment/db" in capsys.readouterr().out) == is_shown
+
+
+def test_why_on_a_new_install_says_that_the_workload_is_not_protected(monkeypatch, capsys):
+    status = StatusDoc("main", findings=(Finding("no-configuration", "none yet"),))
+    monkeypatch.setattr(kubectl, "read_published", lambda *_: PublishedStore("main", {"status": status.to_value()}))
+    assert kubectl.main(["why", "deployment/db"]) == 105
+    assert "no protected workload" in capsys.readouterr().err
