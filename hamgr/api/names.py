@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 _LISTED = 12
+FENCING_ID = "fencing"  # the built-in resource, which every cluster has
 
 
 def unknown(kind: str, name: str, known: Iterable[str]) -> str:
@@ -18,3 +19,15 @@ def unknown(kind: str, name: str, known: Iterable[str]) -> str:
     listed = list(folded.values())[:_LISTED]
     more = f", ... ({len(folded)} in all)" if len(folded) > _LISTED else ""
     return f"there is no {kind} '{name}': {kind}s are {', '.join(listed) or 'none'}{more}"
+
+
+def explain_unknown_resource(name: str, resources: Collection[str], workloads: Collection[str]) -> str:
+    """Return why `name` is no resource. workloads: the protected ones, as NAMESPACE/KIND/NAME."""
+    if meant := [each for each in workloads if each.rpartition("/")[2] == name.rpartition("/")[2]]:
+        return (
+            f"there is no resource '{name}'. {meant[0]} is a protected workload: Kubernetes runs it, so use kubectl "
+            f"to restart, scale or move it. `hamgr why {meant[0]}` shows its state"
+        )
+    if workloads and set(resources) <= {FENCING_ID}:
+        return unknown("protected workload", name, workloads)
+    return unknown("resource", name, resources)

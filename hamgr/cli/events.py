@@ -12,8 +12,9 @@ import click
 from hamgr.api.events import Event
 from hamgr.api.exits import Exit
 from hamgr.api.incidents import seconds
+from hamgr.api.names import FENCING_ID
 from hamgr.cli.connection import open_store, target
-from hamgr.cli.name_check import is_in_given_namespace, parts_of, require_node, require_resource
+from hamgr.cli.name_check import is_in_given_namespace, parts_of, published, require_node, require_resource
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.param_types import Moment
 from hamgr.cli.render.events import render_event, render_events
@@ -33,9 +34,12 @@ class Wanted:
     resources: frozenset[str] = frozenset()
     since: float = _EVER
     until: float = -_EVER
+    scheduling: bool = True  # also transitions and the built-in fencing resource
 
     def includes(self, event: Event) -> bool:
         """A node's loss and its fence are about what ran there, too."""
+        if not self.scheduling and _is_routine_scheduling(event):
+            return False
         is_there = self.node in ("", event.node) and is_in_given_namespace(event.resource)
         return self._is_then(event) and is_there and self._is_about(event)
 
@@ -51,6 +55,10 @@ class Wanted:
             return self.since <= seconds(event.at) <= self.until
         except ValueError:  # nobody knows when it was
             return False
+
+
+def _is_routine_scheduling(event: Event) -> bool:
+    return event.level == "info" and (event.code in ("transition", "transition_ended") or event.resource == FENCING_ID)
 
 
 @click.command()
@@ -72,14 +80,19 @@ def events(
     resource: str,
     output: str,
 ) -> int:
-    """Show what the cluster decided and why."""
+    """Show what the cluster decided and why.
+
+    In a cluster without resources, only JSON and YAML include hamgr's internal scheduling.
+    """
     if follow and until is not None:
         raise click.UsageError("--follow and --until cannot be combined: choose one of them", ctx)
     last = last if last is not None else 50 if since is None else None
     store = open_store(target(ctx))
     try:
         resources = parts_of(store, resource) if resource else frozenset()
-        wanted = Wanted(node, resources, _EVER if since is None else since, -_EVER if until is None else until)
+        period = (_EVER if since is None else since, -_EVER if until is None else until)
+        scheduling = output != TEXT or bool(resource) or not published(store).has_only_workloads
+        wanted = Wanted(node, resources, *period, scheduling)
         if follow:
             for event in _follow(store, last):
                 if wanted.includes(event):

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any
 
 from hamgr.api.exits import Exit
-from hamgr.api.names import unknown
+from hamgr.api.names import explain_unknown_resource, unknown
 from hamgr.api.status import StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone
@@ -143,7 +143,8 @@ class Live:
         if instances:
             known += [one.id for one in primitives(self.cib()) if one.id not in known]
         if name not in known:
-            raise CommandError(unknown("resource", name, known), Exit.NO_OBJECT)
+            workloads = [each.id for each in self.status.protected]
+            raise CommandError(explain_unknown_resource(name, known, workloads), Exit.NO_OBJECT)
 
     def require_node(self, name: str) -> None:
         """Raises CommandError when there is no such node."""

@@ -9,13 +9,15 @@ import click
 
 from hamgr.api.codes import look_up
 from hamgr.api.exits import Exit
-from hamgr.api.names import unknown
+from hamgr.api.names import explain_unknown_resource, unknown
 from hamgr.api.status import ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cib.instances import base_of
 from hamgr.cli.connection import find_own_namespace, target
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubectl_words import POD_WORDS, given_namespace
 from hamgr.store.store import Store
+
+_OWN_NAMESPACE = "hamgr.own_namespace"
 
 
 def require_node(store: Store, name: str) -> None:
@@ -27,9 +29,11 @@ def require_node(store: Store, name: str) -> None:
 
 def require_resource(store: Store, name: str) -> None:
     """Raises CommandError when the leader's status knows no such resource."""
-    names = [resource.id for resource in all_resources(published(store).resources)]
+    status = published(store)
+    names = [resource.id for resource in all_resources(status.resources)]
     if names and name not in (*names, *map(base_of, names)) and not find_workload(store, name):
-        raise CommandError(unknown("resource", name, names), Exit.NO_OBJECT)
+        workloads = [each.id for each in status.protected]
+        raise CommandError(explain_unknown_resource(name, names, workloads), Exit.NO_OBJECT)
 
 
 def find_workload(store: Store, name: str) -> WorkloadStatus | None:
@@ -61,7 +65,12 @@ def find_workload(store: Store, name: str) -> WorkloadStatus | None:
 def _read_namespace() -> tuple[str, bool]:
     """Return -n, and whether a workload has to be there. It need not if -n may only say where hamgr runs."""
     asked = given_namespace()
-    return asked, bool(asked) and asked != find_own_namespace(target(click.get_current_context()))
+    if not asked:
+        return "", False
+    ctx = click.get_current_context()
+    if _OWN_NAMESPACE not in ctx.meta:  # listings ask for each entry, and the answer may take reading a file
+        ctx.meta[_OWN_NAMESPACE] = find_own_namespace(target(ctx))
+    return asked, asked != ctx.meta[_OWN_NAMESPACE]
 
 
 def is_in_given_namespace(*names: str) -> bool:

@@ -7,10 +7,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from hamgr.api.names import FENCING_ID
 from hamgr.cib import model, rules
 from hamgr.cib.options import Values
 from hamgr.clusterfile.agents import AgentSpec
-from hamgr.clusterfile.build.build import FENCING_ID, build_cib
+from hamgr.clusterfile.build.build import build_cib
 from hamgr.clusterfile.complaints import validated
 from hamgr.clusterfile.dump import dump_section
 from hamgr.clusterfile.fencing import Fencing, with_timeout

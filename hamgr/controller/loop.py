@@ -183,7 +183,7 @@ class Controller:
             self._busy_at = self._deps.clock()
             others = self._others()
             if self._are_freer(others) and not self._misses_one_of(others) and self._api_answers():
-                session.say_why_it_ends("handing over to a node that runs fewer resources", is_routine=True)
+                session.say_why_it_ends("handing over to a node with less to fail over", is_routine=True)
                 self._offered_at = self._deps.clock()
                 self._gives_way_until = self._offered_at + _GIVES_WAY_S
                 self._step_down(hand_over=True)

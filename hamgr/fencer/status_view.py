@@ -20,7 +20,7 @@ PHASES: Mapping[str, str] = {
     Phase.PROVED: "PROVED: the old writer cannot write any more",
     Phase.RELEASE: "releasing the disks for another node",
     Phase.RECOVER: "switching the node on again",
-    Phase.DONE: "done: its resources may start elsewhere",
+    Phase.DONE: "done: what ran there may start elsewhere",
 }
 _PROOFS_TOLD = 2
 

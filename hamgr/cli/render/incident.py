@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from typing import NamedTuple
 
-from hamgr.api.incident import Incident, Outage
+from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.status import StatusDoc
 from hamgr.cib.text import escape_controls
 from hamgr.cli.render.times import day_and_time, span, time_of_day
@@ -74,12 +74,17 @@ def render_incident(incident: Incident, doc: StatusDoc, zone: tzinfo | None = No
     for title, texts in answers(incident, doc, zone):
         lines += [f"  {title if first else '':<7} {text}" for first, text in _marked(texts)]
     lines += ["", "Timeline, in seconds since it began:"]
-    for step in incident.steps:
+    for step in select_steps(incident, doc):
         kind = STEP_LABELS.get(step.kind, step.kind)
         who = f" [{step.who}]" if step.who else ""
         text = shortened(step.text, _LONGEST_REASON if step.kind in _WITH_REASONS else _LONGEST)
         lines.append(f"  {time_of_day(step.at, zone)} {step.at_s:>8.3f}  {kind:<11} {text}{who}")
     return "\n".join(map(escape_controls, lines))
+
+
+def select_steps(incident: Incident, doc: StatusDoc) -> list[Step]:
+    """Return the steps to show. The end of a transition says nothing about a protected workload."""
+    return [step for step in incident.steps if step.kind != "ended" or not doc.has_only_workloads]
 
 
 def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> Iterator[tuple[str, Sequence[str]]]:
@@ -91,7 +96,8 @@ def answers(incident: Incident, doc: StatusDoc, zone: tzinfo | None = None) -> I
         outages.append("not known for resources in maintenance, which are neither monitored nor recovered")
     if incident.unmeasured:
         outages.append("unknown: the hamgr of that time did not record outages")
-    yield "outage", outages or ["none: no running resource was interrupted"]
+    subject = "protected workload" if doc.has_only_workloads else "running resource"
+    yield "outage", outages or [f"none: no {subject} was interrupted"]
     if spent := list(_describe_spent(incident)):
         yield "spent", spent
     yield "data", [incident.data]
@@ -148,10 +154,12 @@ def what_next(incident: Incident, doc: StatusDoc) -> list[str]:
     ]
     if about:
         return about
-    if doc.transition is not None:
+    if doc.transition is not None and not doc.has_only_workloads:
         return ["hamgr is still starting or moving resources: run `hamgr wait`, then `hamgr status`"]
     if doc.found:
         return ["nothing for this incident; `hamgr status` has other warnings"]
+    if doc.has_only_workloads:
+        return ["nothing: `hamgr status` has no warnings"]
     return ["nothing: all enabled resources are running and can fail over"]
 
 

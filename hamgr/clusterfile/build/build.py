@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from hamgr.api.names import FENCING_ID
 from hamgr.cib import booleans, model
 from hamgr.cib.options import META, Values
 from hamgr.cib.scores import INFINITY
@@ -20,7 +21,6 @@ from hamgr.clusterfile.build.sets import model_sets, names_in, option_sets
 from hamgr.clusterfile.fencing import FenceLevel, Fencing
 from hamgr.clusterfile.schema import ClusterSection, NodeEntry
 
-FENCING_ID = "fencing"
 FENCER = model.Agent("stonith", "hamgr")
 
 # Stickiness: a resource stays where it runs when a node comes back. Threshold and timeout: five failures on a node

@@ -10,11 +10,11 @@ from hamgr.api.status import FenceStatus, NodeStatus, ResourceStatus, some_of
 def about_unclean_node(node: NodeStatus, resources: Sequence[ResourceStatus], fences: Sequence[FenceStatus]) -> str:
     """What waits for a node that is not proved gone, why it is not, and what ends that. fences: newest first."""
     name = node.name
-    waiting = only_on(name, resources) or "its resources"
+    waiting = only_on(name, resources) or "what ran there"
     if _is_proved(name, fences):
-        return f"node {name} is fenced and its disks are being released; then {waiting} can start elsewhere"
+        return f"node {name} is fenced and its disks are being released: {waiting} cannot start elsewhere yet"
     if not _has_failed(name, fences):
-        return f"node {name} has to be fenced: {waiting} can start elsewhere once the fence succeeds"
+        return f"node {name} has to be fenced: {waiting} cannot start elsewhere until the fence succeeds"
     if node.online:
         return (
             f"node {name} has to be fenced, and that has failed so far: {waiting} will not start elsewhere until it "

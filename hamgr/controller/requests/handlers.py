@@ -15,7 +15,7 @@ import structlog
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
-from hamgr.api.names import unknown
+from hamgr.api.names import explain_unknown_resource, unknown
 from hamgr.api.wire import to_value
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
@@ -588,7 +588,8 @@ class RequestHandlers:
         for top in self._cluster.configuration.resources:
             if name in {resource.id for resource in tree(top)}:
                 return name
-        raise Refusal(unknown("resource", name, self._ids()), Exit.NO_OBJECT)
+        workloads = [each.id for each in self._parts.catalog.list_workloads()] if self._parts.catalog else []
+        raise Refusal(explain_unknown_resource(name, self._ids(), workloads), Exit.NO_OBJECT)
 
     def _primitives_of(self, name: str) -> list[Primitive]:
         self._resource(name)

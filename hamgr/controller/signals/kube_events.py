@@ -59,7 +59,7 @@ class Notes:
             yield Note("FailedOver", message, "Normal", lost, over.parts, event.node)
         if event.code == "node" and event.level == "warning":
             left = some_of([*event.data.get("resources", ()), *event.data.get("workloads", ())])
-            what = f"{left} can start elsewhere once the fence succeeds" if left else "no managed resources ran there"
+            what = f"{left} cannot start elsewhere until the fence succeeds" if left else "nothing has to fail over"
             yield Note("NodeLost", f"{event.text}: {what}", nodes=(event.node,))
         if event.code == "operation" and event.level != "info":
             reason = _REASONS.get(str(event.data.get("task")), "ActionFailed")

@@ -122,7 +122,7 @@ def _being_fenced(target: str, doc: StatusDoc) -> Finding | Lasting:
     """Of a pod, or a node that is not lost, or is back. What is on record as running there does not serve."""
     node = _node_of(target)
     there = only_on(node, doc.resources)
-    what = f"{there} can be started again" if there else "its resources are restarted"
+    what = f"{there} can be started again" if there else "what ran there is restarted"
     text = f"{target} is being fenced: {what} once that has ended; `hamgr fence history {target}` shows the progress"
     found = Finding("fencing", text, node=node)
     if not node:

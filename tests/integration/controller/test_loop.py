@@ -170,7 +170,7 @@ def test_a_place_that_nobody_takes_is_offered_once(run: Any, store: Store, monke
 
     def offers() -> int:
         told = [event["text"] for _, event in read_events(store) if event["code"] == "handing_over"]
-        return sum("runs fewer resources" in text for text in told)
+        return sum("with less to fail over" in text for text in told)
 
     wait_until(lambda: offers() == 1 and not running.leads)
     wait_until(lambda: running.leads)

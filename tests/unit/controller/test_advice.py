@@ -22,7 +22,7 @@ HOPELESS = (
     "node n2 is lost and not fenced: disk, db will not start elsewhere until it is. hamgr keeps trying. To fence it "
     "manually, make sure that n2 is off, then `hamgr fence --confirm n2`"
 )
-UNDER_WAY = "node n2 has to be fenced: disk, db can start elsewhere once the fence succeeds"
+UNDER_WAY = "node n2 has to be fenced: disk, db cannot start elsewhere until the fence succeeds"
 
 
 def test_it_names_what_waits_and_the_command():

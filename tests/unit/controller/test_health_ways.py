@@ -276,7 +276,7 @@ WAYS = {
         lambda: monitor_fails("block"), ("is blocked", "`hamgr cleanup db`"), "resource-blocked"
     ),
     "its node is lost, the fence goes on": Way(
-        lost, ("db can start elsewhere once the fence succeeds",), "node-unclean"
+        lost, ("db cannot start elsewhere until the fence succeeds",), "node-unclean"
     ),
     "its node is lost, the fence waits": Way(
         lambda: lost(before=hold), ("fencing of n2 has to wait: ", "does not wait"), "fencing-held"

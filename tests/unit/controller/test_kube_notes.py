@@ -25,7 +25,7 @@ def test_a_lost_node_and_the_failover_that_follows() -> None:
     lost, over = notes(LOST, event("transition"), *MOVES, event("operation", "", "n2", "db", task="start"))
     assert lost == Note(
         "NodeLost",
-        "node n1 fell silent: disk, db can start elsewhere once the fence succeeds",
+        "node n1 fell silent: disk, db cannot start elsewhere until the fence succeeds",
         nodes=("n1",),
     )
     assert (over.reason, over.severity, over.nodes) == ("FailedOver", "Normal", ("n1",))

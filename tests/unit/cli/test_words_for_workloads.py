@@ -1,0 +1,68 @@
+"""Someone who only protects workloads is not told about resources or transitions."""
+
+import re
+
+import pytest
+from fixtures.protected_world import READY, ProtectedWorld
+
+from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
+from hamgr.cli.connection import Target
+from hamgr.cli.group import run
+from hamgr.cli.published import PublishedStore
+from hamgr.kube.objects import POD
+
+DB = "default/deployment/db"
+FENCING = ResourceStatus("fencing", agent="stonith:hamgr")
+PACEMAKER_WORDS = r"(?i)resource|transition|stonith|reboot|(start|move) fencing"
+
+
+@pytest.fixture(scope="module")
+def history():
+    world = ProtectedWorld()
+    world.time = 1.7e9
+    world.protect("db", "n3")
+    world.pass_time()
+    world.crash("n3")
+    world.pass_time(1)
+    world.kube.remove(POD, "db-1")
+    world.detach("db", "n3")
+    world.end_fence(*world.fencer.running.values())
+    world.add_pod("db", 2, "n2", READY)
+    world.attach("db", "n2", attached=True)
+    world.pass_time()
+    return {f"events/{number:012}": each.to_value() for number, each in enumerate(world.events)}
+
+
+@pytest.fixture
+def hamgr(history, capsys):
+    def run_command(words, code=0, resources=(FENCING,)):
+        nodes = (NodeStatus("n1", online=True, hamgrd=True),)
+        status = StatusDoc("main", leader="n1", nodes=nodes, resources=resources, protected=(WorkloadStatus(DB),))
+        store = PublishedStore("main", history | {"status": status.to_value()})
+        assert run(words.split(), Target(open=lambda: store)) == code
+        return "".join(capsys.readouterr())
+
+    return run_command
+
+
+@pytest.mark.parametrize("command", ["events", "incident", "incident -o html"])
+def test_a_failover_is_told_without_pacemakers_words(hamgr, command):
+    text = hamgr(command)
+    assert f"{DB} has failed over" in text
+    assert not re.search(PACEMAKER_WORDS, text), text
+
+
+@pytest.mark.parametrize("command", ["events", "incident"])
+def test_json_and_clusters_with_resources_keep_the_transitions(hamgr, command):
+    assert "transition" in hamgr(f"{command} -o json")
+    assert "transition" in hamgr(command, resources=(FENCING, ResourceStatus("ip")))
+
+
+@pytest.mark.parametrize("command", ["why bd", "events --resource bd"])
+def test_a_mistyped_name_is_answered_with_the_workloads(hamgr, command):
+    assert f"no protected workload 'bd': protected workloads are {DB}" in hamgr(command, 105)
+
+
+@pytest.mark.parametrize("name", ["db", "deploy/db", DB])
+def test_a_command_for_resources_points_to_kubectl(hamgr, name):
+    assert f"{DB} is a protected workload: Kubernetes runs it" in hamgr(f"move {name} n1", 105)
