@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -25,7 +25,7 @@ spec:
       labels:
         app.kubernetes.io/name: hamgr
         app.kubernetes.io/instance: hamgr
-        app.kubernetes.io/version: "0.3.0"
+        app.kubernetes.io/version: "0.4.0"
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
@@ -58,7 +58,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "hamgr:0.3.0"
+          image: "hamgr:0.4.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: HAMGR_NODE
@@ -121,7 +121,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 value: 1000000000
 preemptionPolicy: Never
@@ -135,7 +135,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   scopeSelector:
@@ -371,7 +371,7 @@ metadata:
   labels:
     app.kubernetes.io/name: hamgr
     app.kubernetes.io/instance: hamgr
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/managed-by: Helm
 data:
   hamgrd.yaml: |
