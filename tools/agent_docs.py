@@ -51,15 +51,21 @@ def render() -> str:
     agents = [registry.get(name) for name in registry.names()]
     own = [agent.metadata for agent in agents if type(agent).__module__.startswith(OWN_PACKAGE)]
     _, _, end = PAGE.read_text().partition(_BY_HAND)
-    return "\n".join([_HEAD, *(_agent(metadata) for metadata in own), _BY_HAND]) + end
+    pod = registry.get("pod").metadata
+    return "\n".join([_HEAD, *(_agent(metadata, pod) for metadata in own), _BY_HAND]) + end
 
 
-def _agent(metadata: Metadata) -> str:
+def _agent(metadata: Metadata, pod: Metadata) -> str:
+    """Render one agent. Parameters that it shares with the agent `pod` are only named."""
+    shared = [each for each in metadata.parameters if each in pod.parameters and metadata.name != pod.name]
     lines = [f"## {metadata.name}", "", f"{metadata.shortdesc}.", "", metadata.longdesc, ""]
     for group in metadata.exactly_one_of:
         lines += [f"Exactly one of {', '.join(f'`{name}`' for name in group)} is needed.", ""]
+    if shared:
+        names = ", ".join(f"`{each.name}`" for each in shared)
+        lines += [f"It takes {names} as [{pod.name}](#{pod.name}) does, and also:", ""]
     lines += ["| parameter | type | default | meaning |", "| --- | --- | --- | --- |"]
-    lines += [_parameter(parameter) for parameter in metadata.parameters]
+    lines += [_parameter(parameter) for parameter in metadata.parameters if parameter not in shared]
     lines += ["", "| operation | timeout | interval |", "| --- | --- | --- |"]
     for action in metadata.actions:
         interval = f"{action.interval_s:g} s" if action.interval_s else ""
