@@ -6,6 +6,10 @@ from collections.abc import Collection, Iterable
 
 _LISTED = 12
 FENCING_ID = "fencing"  # the built-in resource, which every cluster has
+NOTHING_CONFIGURED = (
+    "no workload is protected and no cluster file was applied yet: run `hamgr protect deployment/NAME` or "
+    "`hamgr apply -f FILE`"
+)
 
 
 def unknown(kind: str, name: str, known: Iterable[str]) -> str:

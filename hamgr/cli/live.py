@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any
 
 from hamgr.api.exits import Exit
-from hamgr.api.names import explain_unknown_resource, unknown
+from hamgr.api.names import NOTHING_CONFIGURED, explain_unknown_resource, unknown
 from hamgr.api.status import StatusDoc
 from hamgr.cib.instances import base_of
 from hamgr.cib.model import Cib, Clone
@@ -160,7 +160,7 @@ def read_live(store: Store) -> Live:
     if applied is None and status.nodes:  # the leader protects workloads without a file
         document = {"text": make_default_text(status.cluster)}
     if not isinstance(document, dict):
-        raise CommandError("no cluster file has been applied yet: hamgr apply -f FILE", Exit.CONFIG)
+        raise CommandError(NOTHING_CONFIGURED, Exit.CONFIG)
     cluster_file = parse_cluster_file(str(document.get("text", "")), "the applied cluster file")
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
     state = recorded(snapshot)

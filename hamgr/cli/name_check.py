@@ -58,6 +58,9 @@ def find_workload(store: Store, name: str) -> WorkloadStatus | None:
         about = (each for each in status.found if f"/{each.resource}".endswith(f"/{name}"))
         if ended := next((each.text for each in about if look_up(each.code).ends_protection), ""):
             raise CommandError(ended, Exit.NO_OBJECT)
+        if status.has_only_workloads and not status.protected:
+            text = f"there is no protected workload yet. To protect this one: hamgr protect {name}"
+            raise CommandError(text, Exit.NO_OBJECT)
         raise CommandError(unknown("protected workload", name, [each.id for each in status.protected]), Exit.NO_OBJECT)
     return found[0] if found else None
 

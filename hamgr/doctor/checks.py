@@ -54,7 +54,10 @@ def check_heartbeats(facts: DaemonFacts) -> Iterator[Finding]:
 
 def check_members(facts: DaemonFacts) -> Iterator[Finding]:
     if len(facts.members) <= 1:
-        text = "only one node runs hamgrd, so no leader is left if that node dies. Run hamgrd on more nodes"
+        text = (
+            "only one node runs hamgrd, so no leader is left if that node dies. Bring back the nodes that are down, "
+            "or run hamgrd on more nodes"
+        )
         yield Finding("single-hamgrd", text, node=min(facts.members, default=""))
 
 

@@ -150,7 +150,9 @@ def _summary(doc: StatusDoc, led: bool, zone: tzinfo | None) -> Iterator[str]:
     if doc.changed_at or not doc.has_only_workloads:
         by = f" by {doc.changed_by}" if doc.changed_by else ""
         yield f"Last change:  {render_time(doc.changed_at, zone)}{by}"
-    if doc.has_only_workloads:
+    if doc.has_only_workloads and not doc.nodes:
+        yield f"No node is watched yet ({doc.members} with hamgrd)"
+    elif doc.has_only_workloads:
         count = max(len(doc.nodes), doc.members)
         yield f"{count} node{_plural(count)} ({doc.members} with hamgrd)"
     else:

@@ -15,7 +15,7 @@ import structlog
 
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
-from hamgr.api.names import explain_unknown_resource, unknown
+from hamgr.api.names import NOTHING_CONFIGURED, explain_unknown_resource, unknown
 from hamgr.api.wire import to_value
 from hamgr.cib import history
 from hamgr.cib.instances import base_of
@@ -216,7 +216,7 @@ class RequestHandlers:
         if self._cluster.configuration is None and not isinstance(
             order, api.CheckDisks | api.Diagnose | api.CheckProtection | api.Unprotect
         ):
-            raise Refusal("no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`", Exit.CONFIG)
+            raise Refusal(NOTHING_CONFIGURED, Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
         forced = self._replacements.require_startable(order)
         answer = self._handlers[type(order)](order, request.by)

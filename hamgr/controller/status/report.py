@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 import structlog
 
 from hamgr import __version__
+from hamgr.api.names import NOTHING_CONFIGURED
 from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict, some_of
 from hamgr.cib import history
 from hamgr.cluster.membership import UP, MembershipState
@@ -382,8 +383,8 @@ class Reporter:
                 )
             yield Finding("configuration-unusable", text, CRITICAL if idle else WARNING)
         elif idle:
-            text = "no cluster file was applied yet: run `hamgr protect` or `hamgr apply -f FILE`"
-            yield Finding("no-configuration", f"{text}. If the store has lost its data, run `hamgr config restore`")
+            text = f"{NOTHING_CONFIGURED}. If you had applied a file, `hamgr config restore` brings it back"
+            yield Finding("no-configuration", text)
         if (file := self._cluster.file) is not None:
             for text in self._misused_units.of((file,), lambda: find_misused_units(file)):
                 yield Finding("configuration-invalid", f"the applied cluster file needs a correction: {text}")
