@@ -71,7 +71,7 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
 
 @click.command()
 @click.argument("fault", type=click.Choice(list(_DEEDS)))
-@click.argument("what", required=False, default="", metavar="[RESOURCE|NODE]", shell_complete=NODE_OR_RESOURCE)
+@click.argument("what", required=False, default="", metavar="[WORKLOAD|RESOURCE|NODE]", shell_complete=NODE_OR_RESOURCE)
 @click.option(
     "--level", default="", help="Fencing level for a node: volume, or node to use its device  [default: as configured]"
 )
@@ -87,6 +87,8 @@ def left_s(now: datetime, hour: int, minute: int, last_hour: int, last_minute: i
 @click.pass_context
 def drill(ctx: click.Context, fault: str, what: str, level: str, window: float, yes: bool, output: str) -> int:
     """Inject a fault, and measure the downtime of the applications.
+
+    For a protected workload: hamgr drill pod deployment/NAME
 
     Each application's agent checks it throughout; a database's agent writes a row. A protected workload counts as
     serving while its pods are ready. The drill is refused when `hamgr status -s` is not OK, and outside the window.

@@ -24,6 +24,7 @@ from hamgr.store.store import Store
 from hamgr.store.values import Change
 
 _EVER = float("-inf")
+_INTERNAL_CODES = ("transition", "transition_ended", "took_over")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +59,7 @@ class Wanted:
 
 
 def _is_routine_scheduling(event: Event) -> bool:
-    return event.level == "info" and (event.code in ("transition", "transition_ended") or event.resource == FENCING_ID)
+    return event.level == "info" and (event.code in _INTERNAL_CODES or event.resource == FENCING_ID)
 
 
 @click.command()

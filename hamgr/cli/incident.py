@@ -83,5 +83,5 @@ def _chosen(found: tuple[Incident, ...], id: int | None) -> Incident:
     unasked = [one for one in found if not one.ordered]
     if unasked:
         return unasked[-1]
-    more = "; `hamgr incident --since 7d` lists requested changes" if found else ""
+    more = "; `hamgr incident --since 7d` lists drills and requested changes" if found else ""
     raise CommandError(f"no unplanned incident is recorded{more}", Exit.NO_OBJECT)

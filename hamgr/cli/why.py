@@ -66,12 +66,15 @@ _CIRCUMSTANCES = {
 
 
 @click.command()
-@click.argument("resource", shell_complete=RESOURCE)
+@click.argument("resource", metavar="WORKLOAD|RESOURCE", shell_complete=RESOURCE)
 @click.argument("node", required=False, default="", shell_complete=NODE)
 @output_option()
 @click.pass_context
 def why(ctx: click.Context, resource: str, node: str, output: str) -> int:
-    """Explain where a resource runs, why not elsewhere, and what would change that. With NODE, only for that node."""
+    """Explain whether a protected workload, such as deployment/NAME, can fail over and to which nodes.
+
+    For a resource: where it runs, why not elsewhere, and what would change that. With NODE, only for that node.
+    """
     store = open_store(target(ctx))
     try:
         resource, node = split_resource_and_node(store, resource, node)

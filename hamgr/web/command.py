@@ -32,9 +32,9 @@ _LOCAL = "127.0.0.1:9435"
 )
 @click.pass_context
 def web(ctx: click.Context, listen: str | None, token_file: Path | None) -> int:
-    """Serve a live status page: resources, the current transition, incidents and fences.
+    """Serve a live status page: workloads, resources, incidents and fences.
 
-    The page is read-only and uses only etcd. Opening it requires the token in the printed address.
+    The page is read-only and uses only hamgr's records. Opening it requires the token in the printed address.
     """
     asked = target(ctx)
     configured, file = web_settings(asked)

@@ -5,14 +5,16 @@ import re
 import pytest
 from fixtures.protected_world import READY, ProtectedWorld
 
-from hamgr.api.status import NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
+from hamgr.api.status import Finding, NodeStatus, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cli.connection import Target
 from hamgr.cli.group import run
 from hamgr.cli.published import PublishedStore
+from hamgr.cli.render.status import render_status
 from hamgr.kube.objects import POD
 
 DB = "default/deployment/db"
 FENCING = ResourceStatus("fencing", agent="stonith:hamgr")
+NEW_INSTALL = StatusDoc("main", leader="n1", members=1, findings=(Finding("no-configuration", "none yet"),))
 PACEMAKER_WORDS = r"(?i)resource|transition|stonith|reboot|(start|move) fencing"
 
 
@@ -66,3 +68,14 @@ def test_a_mistyped_name_is_answered_with_the_workloads(hamgr, command):
 @pytest.mark.parametrize("name", ["db", "deploy/db", DB])
 def test_a_command_for_resources_points_to_kubectl(hamgr, name):
     assert f"{DB} is a protected workload: Kubernetes runs it" in hamgr(f"move {name} n1", 105)
+
+
+def test_a_new_install_does_not_take_its_live_daemons_for_all_nodes():
+    assert "No node is watched yet (1 with hamgrd)" in render_status(NEW_INSTALL, led=True)
+
+
+@pytest.mark.parametrize(("name", "code"), [("db", 78), ("deploy/db", 105)])
+def test_why_on_a_new_install_advises_protect(name, code, capsys):
+    store = PublishedStore("main", {"status": NEW_INSTALL.to_value()})
+    assert run(["why", name], Target(open=lambda: store)) == code
+    assert "hamgr protect deployment/" in capsys.readouterr().err
