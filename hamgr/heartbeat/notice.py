@@ -150,6 +150,11 @@ class Notice:
         """Return for how long this member, or a distant member's peers, have listened in vain."""
         return self._hearing.silent_s(node) or 0.0
 
+    def measure_process_silence_s(self, node: str, id: str) -> float:
+        """Return the silence of the hamgrd with this member id. That of an earlier one on its node does not count."""
+        is_known = self._hearing.is_distant(node) or self._hearing.last_heard(node, id) is not None
+        return self.measure_silence_s(node) if is_known else 0.0
+
     def was_never_heard(self, node: str) -> bool:
         """Whether a member owes this one heartbeats, and none has arrived."""
         return not self._hearing.is_distant(node) and self._hearing.lived_at(node) is None

@@ -33,7 +33,11 @@ class LeaderView:
         members, config = tuple(parts.observations.members), deps.store.config
         others = (node for node in members if node != parts.settings.node)
         unheard = [node for node in others if deps.notice and deps.notice.was_never_heard(node)]
-        silent = [node for node in members if deps.notice and deps.notice.measure_silence_s(node) > _SILENT_S]
+        silent = [
+            node
+            for node, member in parts.observations.members.items()
+            if deps.notice and deps.notice.measure_process_silence_s(node, member.id) > _SILENT_S
+        ]
         daemons = DaemonFacts(
             members, unheard, len(config.endpoints), etcd=config, etcd_down=background.etcd.down, silent=silent
         )

@@ -82,3 +82,13 @@ def test_a_question_that_hung_on_a_dead_etcd_member_does_not_void_later_answers(
     is_hung = True
     hung()
     assert notice.lost("n2", {"n1"}, kubelet_silent=True)
+
+
+def test_the_daemon_of_a_rebooted_node_is_not_charged_with_the_silence_since_the_crash():
+    hearing = Hearing("n1", "id", "boot", 1, "n1:1")
+    notice = Notice(hearing, lambda _address: Heard.SILENCE, lambda _node: False, pool=SimpleNamespace())
+    hearing.note(Heartbeat("n2", "crashed", "boot", 1, 1, "n2:1"), 100)
+    for now in range(100, 121):
+        hearing.listened(now)
+    assert notice.measure_process_silence_s("n2", "crashed") == 20
+    assert notice.measure_process_silence_s("n2", "rebooted") == 0
