@@ -13,8 +13,8 @@ from hamgr.cli.render.table import table
 
 @dataclass(frozen=True, slots=True)
 class Away:
-    """away_s: the longest time between two looks that found it serving, less the usual one, so the true outage is no
-    longer; None: it never served again. unseen_s: for how long nobody looked, while leaders changed: what was found
+    """away_s: the longest time between two looks that found it serving, less the usual one, which is also its
+    precision; None: it never served again. unseen_s: for how long nobody looked, while leaders changed: what was found
     before and after it was fine. asked, unanswered: how often. before, after: the nodes."""
 
     resource: str
@@ -58,7 +58,7 @@ def outages(samples: Sequence[Sample], struck_at: float) -> tuple[Away, ...]:
 
 def render_drill(fault: str, hit: str, away: Sequence[Away], whole_s: float | None) -> str:
     """The table, and when the cluster was whole again."""
-    title = ("APPLICATION", "FAULT", "AWAY AT MOST", "ASKED", "UNANSWERED", "BEFORE", "AFTER")
+    title = ("APPLICATION", "FAULT", "OUTAGE", "ASKED", "UNANSWERED", "BEFORE", "AFTER")
     rows = [
         (
             one.resource,
