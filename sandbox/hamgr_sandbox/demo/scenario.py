@@ -102,8 +102,13 @@ class Watch:
             self.ended = time.monotonic()
             since = _steady_since([row for row in self.clients.acknowledged() if row.at > began], self.clients)
             steady = since is not None and self.ended - since > _AFTER_S and self.ended - began > _AFTER_S + 2
-            if steady or self.ended - began > patience_s:
+            if (steady and self.is_back()) or self.ended - began > patience_s:
                 return
+
+    def is_back(self) -> bool:
+        """Return whether the longest outage was over at the last look. A short pause can be the longest."""
+        last = max(row.at for row in self.clients.acknowledged() if row.at <= self.ended)
+        return last > self.struck and last >= self.clients.longest_outage(self.struck, self.ended).end
 
     def events(self) -> list[tuple[Event, float]]:
         """What the cluster has told since the fault."""
@@ -176,9 +181,8 @@ def _inside(stage: DemoCluster, act: Act, first: int) -> Iterator[list[Acknowled
 
 def _judge(stage: DemoCluster, act: Act, watch: Watch, inside: list[Acknowledged]) -> Result:
     interval_s, struck = watch.clients.interval_s, watch.struck
-    rows = [row for row in watch.clients.acknowledged() if row.at <= watch.ended]
     outage = watch.clients.longest_outage(struck, watch.ended)
-    back = rows[-1].at > struck and rows[-1].at >= outage.end
+    back = watch.is_back()
     # Rows that were acknowledged while the watch ended must be found as well.
     numbers = [row.number for row in watch.clients.acknowledged()] + [row.number for row in inside]
     counts: dict[int, int] = {}
