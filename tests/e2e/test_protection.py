@@ -112,7 +112,7 @@ def test_without_another_node_the_fence_waits_for_not_ready(live, shop):
 
     (pod,) = shop.pods()
     cordon(True)
-    assert "[no-room]" in live.hamgr("protect", shop.name, "--yes").stderr
+    assert "[no-second-node]" in live.hamgr("protect", shop.name, "--yes").stderr
     with shop.writing():
         live.sandbox.crash(node_of(pod))
         live.wait(lambda: uid_of(pod) not in map(uid_of, shop.pods()), 150)
