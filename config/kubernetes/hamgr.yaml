@@ -29,7 +29,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: 95f9f3f832d22eda7c26746b465e455412661cfcb5b8bfb4ae3852ef8cbf9649
+        checksum/settings: 552c54f2b12380146cd5e03503a6bf5806e02d49e3961f25213ad36fa12d5e6f
     spec:
       serviceAccountName: hamgrd
       priorityClassName: hamgr-critical
