@@ -30,16 +30,14 @@ class LeaderView:
 
     @classmethod
     def take(cls, parts: Parts, deps: ControllerDeps, background: Background) -> LeaderView:
-        members, config = tuple(parts.observations.members), deps.store.config
+        members, config, notice = parts.observations.members, deps.store.config, deps.notice
         others = (node for node in members if node != parts.settings.node)
-        unheard = [node for node in others if deps.notice and deps.notice.was_never_heard(node)]
+        unheard = [node for node in others if notice and notice.was_never_heard(node)]
         silent = [
-            node
-            for node, member in parts.observations.members.items()
-            if deps.notice and deps.notice.measure_process_silence_s(node, member.id) > _SILENT_S
+            node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
         ]
         daemons = DaemonFacts(
-            members, unheard, len(config.endpoints), etcd=config, etcd_down=background.etcd.down, silent=silent
+            tuple(members), unheard, len(config.endpoints), etcd=config, etcd_down=background.etcd.down, silent=silent
         )
         down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
         return cls(deps, daemons, down, background.workloads.known())
