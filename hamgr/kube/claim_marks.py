@@ -1,0 +1,79 @@
+"""The marks on the claims of a replicated set, which say whether a single server may start on them. Pure.
+
+They outlast the set, the store and hamgr itself. The policies in config/admission-sets.yaml read them too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from hamgr.kube.errors import KubeError
+from hamgr.kube.objects import Obj, annotations_of, labels_of, name_of
+
+LABEL_SET = "hamgr.io/set"
+"""The id of the set's server resource; empty if that is unknown. The policies see only claims with this label."""
+ANNOTATION_COPY = "hamgr.io/copy"
+MEMBER, STALE = "member", "stale"  # its values: another disk may have later writes; another disk has them
+ANNOTATION_PRIMARY = "hamgr.io/primary-claim"
+ANNOTATION_WORKLOAD = "hamgr.io/set-workload"
+ANNOTATION_PODS = "hamgr.io/set-pods"
+ANNOTATION_PORTS = "hamgr.io/set-ports"
+ANNOTATION_SERVICES = "hamgr.io/set-services"
+ANNOTATION_STRAY = "hamgr.io/stray-writes"
+POLICY_PREFIX = "hamgr-sets-"
+
+_OF_A_MEMBER = (ANNOTATION_WORKLOAD, ANNOTATION_PODS, ANNOTATION_PORTS, ANNOTATION_SERVICES)
+
+
+@dataclass(frozen=True, slots=True)
+class Marks:
+    """Each field is empty if the claim lacks that mark.
+
+    primary_claim: of the last primary; it follows a promotion by a few seconds. workload: KIND/NAME of the one that
+    lends its template. stray_writes: why the disk may have writes that the set does not have.
+    """
+
+    set: str = ""
+    copy: str = ""
+    primary_claim: str = ""
+    workload: str = ""
+    stray_writes: str = ""
+
+
+def read_marks(claim: Obj) -> Marks:
+    keys = (ANNOTATION_COPY, ANNOTATION_PRIMARY, ANNOTATION_WORKLOAD, ANNOTATION_STRAY)
+    return Marks(labels_of(claim).get(LABEL_SET, ""), *(annotations_of(claim).get(key, "") for key in keys))
+
+
+def mark_member(set_id: str) -> Obj:
+    """Return the merge patch for a claim that an instance of this set uses."""
+    return {"metadata": {"labels": {LABEL_SET: set_id}, "annotations": {ANNOTATION_COPY: MEMBER}}}
+
+
+def mark_stale(set_id: str, kept_claim: str) -> Obj:
+    """Return the merge patch for a claim without which the database goes on."""
+    annotations = {ANNOTATION_COPY: STALE, ANNOTATION_PRIMARY: kept_claim, **dict.fromkeys(_OF_A_MEMBER)}
+    return {"metadata": {"labels": {LABEL_SET: set_id}, "annotations": annotations}}
+
+
+def clear_marks() -> Obj:
+    """Return the merge patch after which a single server may start on a claim."""
+    annotations = dict.fromkeys((ANNOTATION_COPY, ANNOTATION_PRIMARY, ANNOTATION_STRAY, *_OF_A_MEMBER))
+    return {"metadata": {"labels": {LABEL_SET: None}, "annotations": annotations}}
+
+
+def choose_disk(claims: Iterable[Obj], kept_claim: str) -> list[tuple[str, Obj]]:
+    """Return the claims to patch, in order, so that only one disk of a stopped set may serve.
+
+    claims: those of the namespace. The kept claim comes last, so that an interrupted run can be repeated.
+    """
+    marks = {name_of(claim): read_marks(claim) for claim in claims}
+    kept = marks.pop(kept_claim, Marks())
+    others = [name for name, its in marks.items() if name == kept.primary_claim or (kept.set and its.set == kept.set)]
+    return [*((name, mark_stale(kept.set, kept_claim)) for name in sorted(others)), (kept_claim, clear_marks())]
+
+
+def is_guard_refusal(error: KubeError) -> bool:
+    """Return whether one of the policies in config/admission-sets.yaml has refused the request."""
+    return f"ValidatingAdmissionPolicy '{POLICY_PREFIX}" in error.message
