@@ -29,6 +29,8 @@ PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits
 _LOGIN = ("user", "secret", "secret_key", "sql_port")
 _PARTS = r"-(set|server|data|db|writes(-\d+)?)"  # what follows the stem in the ids
+_EVENTS = re.compile(r"--event[-_]scheduler(?:=(.*))?")
+_USUAL = {"trust_function_creators": "true", "log_bin": "mysql-bin"}
 _LOG_BIN = re.compile(r"--log[-_]bin=(?:.*/)?([^/.]+)")
 
 
@@ -37,12 +39,14 @@ class Pairing:
     """mode: how the single database ran. stem: of the ids and names. claim: with a placeholder for the instance.
 
     login: the parameters with which hamgr logged in to the adopted server.
+    kept: those that keep the behavior of the single server; empty if it could not be asked.
     """
 
     mode: str
     stem: str
     claim: str
     login: Mapping[str, str] = field(default_factory=dict)
+    kept: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
     def plan(cls, workload: Workload, mode: str, file: ClusterFile) -> Pairing:
@@ -69,7 +73,8 @@ class Pairing:
             return None
         try:
             found = dict(load_json(text))
-            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), dict(found.get("login", {})))
+            login, kept = dict(found.get("login", {})), dict(found.get("kept", {}))
+            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept)
         except (ValueError, TypeError, KeyError):
             raise AdoptionError(f"the annotation {ANNOTATION_PAIR} of {workload} is damaged: {text[:80]}") from None
 
@@ -145,12 +150,9 @@ class Pairing:
         """Return the cluster file with the set."""
         where = {} if workload.namespace == file.namespace else {"namespace": workload.namespace}
         params = {"template_from": str(workload), "claim": self.claim, "replica_secret": self.object_name}
-        settings = {
-            "promote_after": "replication-proof",
-            "sync_relay_log": False,
-            **_read_settings(workload),
-            **self.login,
-        }
+        found = guess_settings(workload) | dict(self.login) | dict(self.kept)
+        settings = {"promote_after": "replication-proof", "sync_relay_log": False}
+        settings |= {key: _to_yaml(value) for key, value in found.items() if _USUAL.get(key) != value}
         members = [
             {"id": f"{self.stem}-data", "agent": "volume", "params": {"claim": self.claim} | where},
             {"id": self.server, "agent": "mariadb-replicated", "params": params | settings | where},
@@ -168,11 +170,18 @@ class Pairing:
         return text
 
 
-def _read_settings(workload: Workload) -> Obj:
-    """Return the port, and the name of a binary log that the server's arguments already give."""
-    words = (word for container in workload.pod_spec["containers"] for word in container.get("args") or ())
-    logs = [found[1] for word in words if (found := _LOG_BIN.match(str(word)))]
-    return choose_agent(workload)[1] | ({"log_bin": logs[-1]} if logs else {})
+def guess_settings(workload: Workload) -> dict[str, str]:
+    """Return what the template says of the server. Events run only if it asks for them, as in MariaDB."""
+    words = [str(word) for container in workload.pod_spec["containers"] for word in container.get("args") or ()]
+    logs = [found[1] for word in words if (found := _LOG_BIN.match(word))]
+    events = ["off", *(found[1] or "on" for word in words if (found := _EVENTS.fullmatch(word)))]
+    settings = {key: str(value) for key, value in choose_agent(workload)[1].items()}
+    settings["events"] = str(events[-1].lower() in ("on", "1", "true")).lower()
+    return settings | ({"log_bin": logs[-1]} if logs else {})
+
+
+def _to_yaml(value: str) -> str | bool:
+    return {"true": True, "false": False}.get(value, value)
 
 
 def explain_copy(claim: Obj) -> str:

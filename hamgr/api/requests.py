@@ -331,10 +331,19 @@ class CheckResult:
 
 
 @dataclass(frozen=True, slots=True)
+class SingleServer:
+    """A running server from whose disk an instance would begin. params: with which the set keeps its behavior."""
+
+    instance: str
+    params: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
 class Diagnosis:
     """The result of each check of `hamgr doctor`."""
 
     checks: tuple[CheckResult, ...]
+    servers: tuple[SingleServer, ...] = field(default=(), metadata=ADDED)
 
     @property
     def findings(self) -> list[Finding]:

@@ -82,6 +82,7 @@ What a pair costs:
   * A commit that is cancelled with KILL in about the first half second of a cut-off can get OK and be lost
     (docs/replication-safety.md).
   * A second disk and a second server. All tables must be InnoDB.
+  * The server gets the database hamgr, for a write probe, and an account for the replica.
 Expected downtime: one restart. The replica is copied while the primary serves."""
 
 
@@ -111,11 +112,14 @@ class Replication:
         if not self._is_written:
             if ids := {each.id for each in find_resources(file, workload)}:
                 self._without = remove_entries(self._before, ids)
-            plain = [name_of(each) for each in self._services if each["spec"].get("clusterIP") != "None"]
-            names = plain or list(map(name_of, self._services))
-            self._after = pairing.add_set(self._without, file, workload, names)
-            check_file(Change(self._after, f"the cluster file with {pairing.clone}"))
+            self._add_set(file)
         self._objects = list(self._list_missing_objects(wishes))
+
+    def _add_set(self, file: ClusterFile) -> None:
+        plain = [name_of(each) for each in self._services if each["spec"].get("clusterIP") != "None"]
+        names = plain or list(map(name_of, self._services))
+        self._after = self._pairing.add_set(self._without, file, self._workload, names)
+        check_file(Change(self._after, f"the cluster file with {self._pairing.clone}"))
 
     def _plan(self, file: ClusterFile) -> Pairing:
         workload, refusal = self._workload, f"cannot replicate {self._workload}"
@@ -225,10 +229,20 @@ class Replication:
 
     def check_server(self) -> None:
         """Have the leader query the running server. The replica's Secret and claim need not exist yet."""
+        if not self._is_written:
+            self._keep_behavior()
         found = [each for each in self._diagnose() if each.code != "start-impossible" and not number_of(each.resource)]
         self._refuse_obstacles(found)
         for note in (each for each in found if each.code in ("agent-note", "set-needs-api-server")):
             click.echo(f"Warning: {note.text}\n", err=True)
+
+    def _keep_behavior(self) -> None:
+        servers = ask_through(self._store, Diagnose(self._after), DIAGNOSIS_S).servers
+        if kept := next((each.params for each in servers if self._pairing.has_part(each.instance)), None):
+            self._pairing = replace(self._pairing, kept=kept)
+            self._add_set(read_configuration(self._store)[2])
+        elif not self._pairing.kept:
+            click.echo("Warning: the server's settings are unknown. Check the parameter `events`.\n", err=True)
 
     def _diagnose(self) -> list[Finding]:
         found = () if self._is_written else ask_through(self._store, Diagnose(self._after), DIAGNOSIS_S).findings

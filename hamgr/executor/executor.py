@@ -462,7 +462,8 @@ class Executor:
             began = time.time()
             status, result = self._outcome(run)
             took_ms = round((self._clock() - run.started_at) * 1000)
-            future.set_result(OpResult(op, result.rc, status, READ.masked(result.reason), began, time.time(), took_ms))
+            done = OpResult(op, result.rc, status, READ.masked(result.reason), began, time.time(), took_ms)
+            future.set_result(replace(done, attributes=result.attributes))
 
         threading.Thread(target=perform, name=f"look {op.name}", daemon=True).start()
         return future

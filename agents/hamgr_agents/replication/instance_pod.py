@@ -86,6 +86,7 @@ class Server:
     container: str = ""  # name of the server's; empty: the first
     tls: str = ""
     commit_guard: bool = True
+    trusts_creators: bool = True
 
 
 def with_instance(template: Mapping[str, Any], instance: Instance, server: Server) -> Obj:
@@ -94,7 +95,9 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
     spec = made["spec"]
     main = _container(spec, server.container)
     data = find_data_directory(spec, server.container)
-    arguments = server_arguments(instance.number, data, log=server.log, threads=server.threads)
+    arguments = server_arguments(
+        instance.number, data, log=server.log, threads=server.threads, trusts_creators=server.trusts_creators
+    )
     arguments += (f"{_REPORT_USER}{server.replica.user}",)
     if server.tls:
         _mount_certificates(spec, main, server.tls)

@@ -17,10 +17,10 @@ INIT_FILE = "hamgr-init.sql"
 NOT_DATABASES = ("hamgr-saved", "hamgr-incoming", "lost+found")
 """The directories that the pod's scripts and the file system put into the data directory. MariaDB would list each as a
 database with an invalid name, at which the restore of a dump stops."""
-_FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
+FILTERS = ("do_db", "ignore_db", "do_table", "ignore_table", "wild_do_table", "wild_ignore_table")
 _SETTINGS = "SET GLOBAL rpl_semi_sync_master_enabled = NOT @@skip_networking{}{}{};".format(
     ", GLOBAL rpl_semi_sync_slave_enabled = 1",  # or a replica skips what it wrote as a primary and has to get back
-    "".join(f", GLOBAL replicate_{name} = ''" for name in _FILTERS),
+    "".join(f", GLOBAL replicate_{name} = ''" for name in FILTERS),
     " /*M!101100 , GLOBAL replicate_rewrite_db = '' */",  # a variable since MariaDB 10.11
 )
 """`read_only` does not bind root: so until hamgr has given a server its part, a commit waits for a replica. That is no
@@ -81,13 +81,16 @@ def report_host(number: int) -> str:
     return f"hamgr-instance-{number}"
 
 
-def server_arguments(number: int, data: str, *, log: str = "mysql-bin", threads: int = 4) -> tuple[str, ...]:
+def server_arguments(
+    number: int, data: str, *, log: str = "mysql-bin", threads: int = 4, trusts_creators: bool = True
+) -> tuple[str, ...]:
     """Arguments of mariadbd for instance ``number``. data: its data directory; log: base name of the binary log.
 
     Every start is read-only and follows nobody until hamgr says so. Names of files are given,
     since their defaults contain the host's name, and an instance's pod is called otherwise on each node.
     """
-    settings = (f"--{name}={value}" for name, value in server_settings(number, data, log, threads).items())
+    values = server_settings(number, data, log, threads) | {"log-bin-trust-function-creators": int(trusts_creators)}
+    settings = (f"--{name}={value}" for name, value in values.items())
     return (*settings, *(f"--ignore-db-dirs={name}" for name in NOT_DATABASES))  # these add to those of my.cnf
 
 

@@ -75,6 +75,12 @@ SET_PARAMETERS = (
     Parameter(
         "log_bin", "Base name of the binary log. For existing data, keep the name already in use.", default="mysql-bin"
     ),
+    Parameter(
+        "trust_function_creators",
+        "Accounts without SUPER may create triggers and functions, as on a server without a binary log",
+        type="boolean",
+        default="true",
+    ),
     Parameter("replica_threads", "Threads that apply transactions on a replica", type="integer", default="4"),
     Parameter("copy_port", "Port on which an instance serves copies of its data", type="integer", default="4444"),
     Parameter(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import PurePosixPath
 
 from hamgr.executor.agent import ActionContext, ActionResult
@@ -16,7 +17,15 @@ from hamgr_agents.replication.instance_pod import find_data_directory
 from hamgr_agents.replication.steps import why_misconfigured
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.set_agent.access import SetAccess
+from hamgr_agents.set_agent.single_settings import (
+    derive_parameters,
+    describe_changes,
+    find_lost_behavior,
+    read_variables,
+)
 from hamgr_agents.sql import Session, is_refused_login, is_silence, said
+
+_FLAGS = ("events", "trust_function_creators", "sync_relay_log")
 
 
 def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
@@ -30,7 +39,9 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     try:
         data = find_data_directory(pod["spec"], ctx.text("container"))
         with Session(agent.login(ctx, pod)) as session:
-            return judge_server(session, data, ctx.text("log_bin"))
+            params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
+            params |= {name: ctx.text(name) for name in ("log_bin", "replica_threads")}
+            return judge_server(session, data, params)
     except (KubeError, KeyError, ValueError) as error:
         return ActionResult(Ocf.ERR_GENERIC, said(error))
     except (pymysql.MySQLError, OSError) as error:
@@ -42,20 +53,22 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
         return ActionResult(Ocf.ERR_GENERIC, f"hamgr cannot query pod {name_of(pod)}: {said(error)}. {remedy}")
 
 
-def judge_server(session: Session, data: str, log: str) -> ActionResult:
-    """An OK result's reason has the warnings. data, log: the directory and binary log that the set would use."""
+def judge_server(session: Session, data: str, params: Mapping[str, str]) -> ActionResult:
+    """An OK result has the warnings as its reason, and as attributes the parameters that keep the server's behavior.
+
+    data, params: the data directory and the parameters that the set would use.
+    """
     import pymysql
 
     if why := why_unsupported(str(session.one("SELECT @@version"))) or why_misconfigured(session, PurePosixPath(data)):
         return ActionResult(Ocf.ERR_GENERIC, why)
-    warnings = []
-    if (used := PurePosixPath(session.one("SELECT @@log_bin_basename") or log).name) != log:
-        warnings.append(f"its binary log {used} would be left behind for a new one: keep it with `log_bin: {used}`")
-    if session.rows("SHOW ALL SLAVES STATUS"):
-        warnings.append("it replicates from another server, which a set does not")
+    variables = read_variables(session)
+    if lost := list(find_lost_behavior(session, variables)):
+        return ActionResult(Ocf.ERR_GENERIC, "; ".join(lost))
+    warnings = list(describe_changes(session, variables, data, params))
     try:
         tables = audit_tables(session, replicated=True)
         warnings += (*tables.risks, *tables.notes)
     except pymysql.MySQLError as error:  # very many tables
         warnings.append(f"its tables were not checked for InnoDB and keys: {said(error)}")
-    return ActionResult(Ocf.OK, "; ".join(warnings))
+    return ActionResult(Ocf.OK, "; ".join(warnings), derive_parameters(variables))

@@ -132,6 +132,7 @@ class InstanceStart(SetAccess):
             container=ctx.text("container"),
             tls=ctx.text("tls_secret"),
             commit_guard=ctx.text("failover") != "disk",
+            trusts_creators=ctx.flag("trust_function_creators"),
         )
         donors = [_donor_at(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]
         if record.master is not None and not donors and not (record.anew and record.master == number):

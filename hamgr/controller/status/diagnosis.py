@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from hamgr.api.codes import YES, Code, look_up
-from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis
+from hamgr.api.requests import CheckProtection, CheckResult, Diagnosis, SingleServer
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, shorten
 from hamgr.cib.instances import base_of, number_of
 from hamgr.cluster.tree import values_of
@@ -48,17 +48,19 @@ class Doctor:
     def diagnose(self, file: ClusterFile) -> Diagnosis:
         """Run all checks. A finding is critical if the answer is not yes. Raises KubeError."""
         kube, catalog = self.view.deps.executor_deps.kube, self.view.deps.catalog
+        servers: list[SingleServer] = []
         if kube is None:
             results = [CheckResult(check.name, tuple(check.run(self.view.daemons))) for check in DAEMON_CHECKS]
         else:
             facts = self._collect_facts(kube, file)
             results = _run(facts, (each for each in CHECKS if facts.protected or each not in PROTECTED_CHECKS))
             results += [CheckResult("disks", tuple(check_protected_disks(facts)))] if facts.protected else []
-            results.append(CheckResult(_ADMISSION, (*self._check_starts(facts), *self._rehearse_all(kube, facts))))
+            starts = tuple(self._check_starts(facts, servers.append))
+            results.append(CheckResult(_ADMISSION, (*starts, *self._rehearse_all(kube, facts))))
             if catalog is not None:
                 others = (*check_labels(catalog), *find_unprotected(catalog, self.parts.settings.namespace))
                 results.append(CheckResult("unprotected workloads", others))
-        return _grade(results, lambda each: _fails_doctor(look_up(each.code)))
+        return replace(_grade(results, lambda each: _fails_doctor(look_up(each.code))), servers=tuple(servers))
 
     def diagnose_workload(self, file: ClusterFile, order: CheckProtection) -> Diagnosis:
         """Check one workload as if it were protected. Critical findings are reasons to refuse it. Raises KubeError."""
@@ -103,7 +105,7 @@ class Doctor:
                 self.on_rehearsed(name, found)
             yield from self.parts.rehearsed.get(name, ()) if found is None else found
 
-    def _check_starts(self, facts: Facts) -> Iterator[Finding]:
+    def _check_starts(self, facts: Facts, on_server: Callable[[SingleServer], None]) -> Iterator[Finding]:
         """Have each agent create its pod in a dry run, as its monitor does for the status."""
         subjects = {each.id: each for each in facts.resources}
         for primitive in facts.applications:
@@ -119,6 +121,8 @@ class Doctor:
                 yield Finding("start-impossible", text, resource=name)
             if number_of(name) == 0 and CHECK_SINGLE in self.parts.agents.get(agent).other_actions():
                 result = self.parts.executor.look(replace(op, task=CHECK_SINGLE)).result()
+                if result.attributes:
+                    on_server(SingleServer(name, {key: str(value) for key, value in result.attributes.items()}))
                 if result.reason:
                     yield Finding(
                         "agent-note" if result.rc is Ocf.OK else "not-replicable", result.reason, resource=name

@@ -109,3 +109,19 @@ def test_the_replica_goes_to_another_zone_unless_there_is_none_and_the_user_agre
 def test_a_pair_that_would_end_in_one_zone_is_refused(zones, zone, mode, error):
     with pytest.raises(AdoptionError, match=error):
         choose(zones, zone, mode=mode)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "kept", "events"),
+    [
+        ([], {}, "false"),
+        (["--event-scheduler=ON"], {}, "true"),
+        ([], {"events": "true"}, "true"),
+        (["--event-scheduler=ON"], {"events": "false"}, "false"),
+    ],
+)
+def test_a_pair_runs_events_only_if_the_single_server_did(arguments, kept, events):
+    workload, empty = make_workload(), check_file(Change(EMPTY, ""))
+    workload.pod_spec["containers"][0]["args"] = arguments
+    workload.obj["metadata"] |= Pairing(PLAIN, "db", "data", kept=kept).record_on(workload).body["metadata"]
+    assert f"events: {events}" in Pairing.read(workload).add_set(EMPTY, empty, workload, [])

@@ -8,21 +8,55 @@ from hamgr.executor.ocf import Ocf
 
 pytestmark = needs_mariadb
 
+DEFAULTS = {"log_bin": "mysql-bin", "events": "true", "trust_function_creators": "true"}
 
-@pytest.mark.parametrize(
-    ("argument", "rc", "reason"),
-    [
-        ("--skip-log-bin", Ocf.OK, "table app.old (MyISAM)"),
-        ("--log-bin=shop", Ocf.OK, "`log_bin: shop`"),
-        ("--binlog-ignore-db=cache", Ocf.ERR_GENERIC, "remove binlog_ignore_db"),
-        ("--version=10.6.20-MariaDB", Ocf.ERR_GENERIC, "10.6.20 is not supported"),
-    ],
-)
-def test_a_single_server_is_refused_or_warned_of_by_its_version_settings_and_tables(databases, argument, rc, reason):
+
+def start_single(databases, *arguments):
     (server,) = databases(1)
     server.kill()
-    server.start(argument)
-    server.sql("SET sql_log_bin = 0", "CREATE TABLE app.old (id INT PRIMARY KEY) ENGINE=MyISAM")
+    server.start("--read-only=0", "--init-file=", *arguments)
+    return server
+
+
+def judge(server, *statements):
+    server.sql("SET sql_log_bin = 0", *statements)
     with server.session() as session:
-        result = judge_server(session, str(server.data), "mysql-bin")
-    assert (result.rc, reason in result.reason) == (rc, True), result.reason
+        return judge_server(session, str(server.data), DEFAULTS)
+
+
+def test_the_scheduler_is_kept_as_the_running_server_has_it_and_no_dormant_event_is_enabled(databases):
+    server = start_single(databases, "--skip-log-bin")
+    result = judge(server, "CREATE EVENT app.old ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
+    assert result.attributes == {"events": "false", "trust_function_creators": "true"}
+    assert "`events: false`" in result.reason
+    result = judge(server, "SET GLOBAL event_scheduler = ON")
+    assert (result.rc, "would enable event app.old" in result.reason) == (Ocf.ERR_GENERIC, True)
+    assert judge(server, "ALTER EVENT app.old DISABLE").attributes["events"] == "true"
+
+
+def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(databases):
+    unsafe = ("--sync-binlog=0", "--binlog-format=MIXED", "--server-id=7", "--replicate-ignore-db=cache")
+    server = start_single(databases, "--log-bin=shop", "--log-bin-trust-function-creators=0", *unsafe)
+    result = judge(server, "SET GLOBAL max_connections = 77", "CREATE TABLE app.old (id INT PRIMARY KEY) ENGINE=MyISAM")
+    assert result.attributes == {"events": "false", "trust_function_creators": "false", "log_bin": "shop"}
+    for text in (
+        *("sync_binlog from 0 to 1", "binlog_format from MIXED to ROW", "server_id from 7 to 1"),
+        *("replicate_ignore_db from cache to empty", "changed: max_connections", "table app.old (MyISAM)"),
+    ):
+        assert text in result.reason
+    assert "innodb_flush_log_at_trx_commit" not in result.reason
+
+
+@pytest.mark.parametrize(
+    ("argument", "statement", "reason"),
+    [
+        ("--binlog-ignore-db=cache", "DO 1", "remove binlog_ignore_db"),
+        ("--version=10.6.20-MariaDB", "DO 1", "10.6.20 is not supported"),
+        ("--read-only=1", "DO 1", "it is read-only"),
+        ("--init-file=/dev/null", "DO 1", "remove init_file"),
+        ("--skip-log-bin", "CHANGE MASTER TO MASTER_HOST = '127.0.0.1'", "replicates from another server"),
+    ],
+)
+def test_a_server_whose_behavior_no_set_can_keep_is_refused(databases, argument, statement, reason):
+    result = judge(start_single(databases, argument), statement)
+    assert (result.rc, reason in result.reason) == (Ocf.ERR_GENERIC, True), result.reason
