@@ -16,7 +16,16 @@ from hamgr.kube.nodes import boot_id
 from hamgr.kube.objects import NODE, POD, PV, PVC, Kind, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.parked import PATIENCE_S, Clearing, Disks, Owner
 from hamgr.kube.pods import is_in_grace, on_node
-from hamgr.kube.volumes import Volume, access_modes, attach_required, in_use, resolve_claim, resolve_pv, volume_of
+from hamgr.kube.volumes import (
+    Volume,
+    access_modes,
+    attach_required,
+    find_bound_pv,
+    in_use,
+    resolve_claim,
+    resolve_pv,
+    volume_of,
+)
 from hamgr_agents.rivals import Rival
 
 if TYPE_CHECKING:
@@ -100,11 +109,8 @@ def volume_behind(ctx: ActionContext, namespace: str, claim: str) -> Volume:
     Raises NotFound, UnusableVolume.
     """
     via = access(ctx)
-    pvc = via.cache.get(PVC, claim, namespace)
-    if pvc is not None and (pvc.get("status") or {}).get("phase") == "Bound":
-        pv = via.cache.get(PV, str((pvc.get("spec") or {}).get("volumeName")))
-        if pv is not None:
-            return volume_of(pv)
+    if (pv := find_bound_pv(via.cache.get(PVC, claim, namespace), lambda name: via.cache.get(PV, name))) is not None:
+        return volume_of(pv)
     return resolve_claim(via.kube, namespace, claim)
 
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 NOTICE, WARNING, CRITICAL = "notice", "warning", "critical"
 
 YES, UNCHECKED, WAIT, MOVING, NO = "yes", "not checked yet", "only after a wait", "in progress", "no"
-ANSWERS = (YES, UNCHECKED, WAIT, MOVING, NO)
+UNSURE = "unsure"
+ANSWERS = (YES, UNCHECKED, UNSURE, WAIT, MOVING, NO)
 """The answers to "can it fail over?". A later one overrides an earlier one."""
 
 UNTIL_NOT_READY, KEEP_POD = "until-not-ready", "keep-pod"
@@ -24,15 +25,17 @@ class Code:
     refuses: `protect` and `adopt` refuse a workload for which the doctor finds it.
     ends_protection: the workload has no verdict any more, so the doctor fails for the finding itself.
     spares_resources: it changes the answer only for protected workloads.
+    only_cluster_wide: it leaves the answer at yes if the finding names a node.
     """
 
-    severity: str = WARNING
-    answer: str = YES
+    severity: str
+    answer: str
     remedy: str = ""
     hold: str = ""
     refuses: bool = False
     spares_resources: bool = False
     ends_protection: bool = False
+    only_cluster_wide: bool = False
 
 
 _ADD_NODE = "Make another node fit the pod and its disk, or add one"
@@ -42,25 +45,37 @@ _SEE_LEADER = "Check the hamgrd pods or services, and their logs"
 _OBSTACLES = {
     # hamgr itself
     "api-silent": Code(WARNING, NO, "Restore the leader's connection to the API server"),
+    "configuration-unusable": Code(WARNING, NO, "Apply a valid cluster file, or upgrade all daemons"),
     "etcd-alarm": Code(CRITICAL, NO, "Fix the cause of etcd's alarm, and disarm it"),
     "etcd-dies-with-node": Code(WARNING, NO, "Run three healthy etcd members on three nodes"),
     "fencing-disabled": Code(WARNING, NO, "Set fencing-enabled: true", spares_resources=True),
+    "kubelet-silent": Code(WARNING, NO, "Restore the kubelets' connection to the API server", only_cluster_wide=True),
+    **dict.fromkeys(("label-invalid", "label-lost"), Code(WARNING, NO, "Run `hamgr protect`", ends_protection=True)),
     "maintenance": Code(WARNING, NO, "Run `hamgr maintenance off`"),
+    "no-configuration": Code(WARNING, NO, "Protect a workload, or apply a cluster file"),
     "no-leader": Code(CRITICAL, NO, _SEE_LEADER),
     "node-maintenance": Code(WARNING, NO, "Run `hamgr maintenance off NODE`"),
     NOT_CHECKED: Code(WARNING, UNCHECKED, "Wait for the first check"),
+    "plan-violation": Code(WARNING, NO, "Attach `hamgr report` to a bug report"),
+    "resource-blocked": Code(CRITICAL, NO, "Fix the cause, then run `hamgr cleanup`"),
     "resource-unmanaged": Code(WARNING, NO, "Run `hamgr manage` or `hamgr maintenance off`"),
     "rights-missing": Code(WARNING, NO, "Give hamgrd the missing rights", refuses=True),
     "single-hamgrd": Code(WARNING, NO, "Run hamgrd on a second node", refuses=True),
     "status-old": Code(CRITICAL, NO, _SEE_LEADER),
     "status-too-large": Code(WARNING, UNCHECKED, "Run `hamgr doctor`, and fix the most frequent finding"),
+    "store-full": Code(CRITICAL, UNSURE, "Switch to the profile etcd, or use a smaller cluster file"),
     # the fence
+    "admission-unsure": Code(WARNING, UNSURE, "Fix what the webhook or policy refuses, or exempt hamgrd's dry runs"),
     "attacher-dies-with-node": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
+    "attacher-lost": Code(WARNING, WAIT, "Run two replicas of the CSI attacher on different nodes"),
+    "disk-attached-twice": Code(CRITICAL, NO, "Detach the disk from the other node, and stop trusting its driver"),
     "disk-doomed": Code(CRITICAL, NO, "Keep the data with the reclaim policy Retain, and create a new claim"),
     "driver-untrusted": Code(WARNING, NO, _FENCE_POWER, refuses=True),
     "fence-device-unfit": Code(WARNING, NO, "Configure a fence device for the node"),
+    "fence-leftover": Code(WARNING, WAIT, "Check the CSI controller"),
     "fence-limit": Code(WARNING, WAIT, "Wait for the limit's interval to pass, or raise fencing.max-fences"),
     "fence-refused": Code(WARNING, NO, "Exempt hamgrd's ServiceAccount from the admission policy"),
+    "fencing-held": Code(CRITICAL, WAIT, "Check the network; if the node is dead, run `hamgr fence NODE`"),
     "manual-fencing": Code(WARNING, WAIT, "Add a fencing level other than manual"),
     "unfenceable": Code(WARNING, NO, "Change the workload, its volumes or the fencing levels", refuses=True),
     "volume-unfenceable": Code(WARNING, NO, _FENCE_POWER, refuses=True),
@@ -68,7 +83,12 @@ _OBSTACLES = {
     # the next pod
     "busy-workload": Code(WARNING, NO, "Scale the workload that lends its template to 0"),
     "claim-wanted": Code(WARNING, WAIT, "Delete the other pod, or run it on the same node", UNTIL_NOT_READY),
-    "foreign-user": Code(WARNING, NO, "Delete the other pod and the workload that creates it"),
+    "disk-contested": Code(WARNING, NO, "Finish or undo the rollout, or remove the other pod"),
+    "drbd-stale-copy": Code(WARNING, NO, "Reconnect the copies"),
+    **dict.fromkeys(
+        ("foreign-pod", "foreign-user"), Code(WARNING, NO, "Delete the other pod and the workload that creates it")
+    ),
+    "held-up": Code(WARNING, WAIT, "Remove what blocks the action"),
     "image-missing": Code(WARNING, NO, "Push the image, or correct its name or pull Secret", KEEP_POD),
     "image-not-pulled": Code(WARNING, WAIT, "Check the registry and the image pull Secret"),
     "missing-workload": Code(WARNING, NO, "Apply the workload that lends its template"),
@@ -77,56 +97,63 @@ _OBSTACLES = {
     "no-second-node": Code(WARNING, NO, _ADD_NODE, UNTIL_NOT_READY),
     "no-usable-node": Code(WARNING, NO, "Run hamgrd on its node, or add that node to the cluster file", refuses=True),
     "set-unreachable": Code(WARNING, NO, "Let the leader connect to the instance"),
+    "standby-no-image": Code(WARNING, WAIT, "Check the registry and the image pull Secret"),
     "unrecorded-instance": Code(WARNING, NO, "Run `hamgr config restore`, or delete the pod"),
     "unstartable": Code(WARNING, NO, "Correct the template, or the policy, quota or Secret", KEEP_POD),
     "untended": Code(CRITICAL, NO, "Restore hamgr's access to the server"),
     "webhook-dies-with-node": Code(WARNING, WAIT, "Run the webhook on a second node"),
     # a failover has begun
     "node-unclean": Code(CRITICAL, MOVING, "Follow it with `hamgr status`"),
+    "promotion-waits": Code(WARNING, MOVING, "Follow it with `hamgr status`"),
     "workload-down": Code(WARNING, MOVING, "Follow it with `hamgr status`"),
 }
 
-_CRITICAL = """
-    disk-attached-twice fencing-held late-pod misnamed-instance replica-exposed resource-blocked resource-degraded
-    resource-down resource-gone resource-multiply-active stray-instance unknown-instance unsupported-server
-    unwatched-instance writes-wait
-"""
 
-_WARNINGS = """
-    alert attacher-lost borrowed-label config-map configuration-invalid configuration-unusable disk-doubled disk-shared
-    disk-unprobed drbd-stale-copy drbd-unsafe etcd-certificate-expires etcd-member-down failed-action fence-device
-    fence-failed fence-leftover fencing foreign-pod held-up helper-refused kept-off key-unusable kubelet-silent
-    master-alone member-gone misconfigured new-leader no-configuration no-self-fence
-    node-barred node-leaving node-offline node-pending node-silent node-standby-onfail node-tainted plan-violation
-    pull-hangs replica resource-ailing resource-disabled resource-failed resource-orphaned resource-recovering
-    resource-stopping resource-unpromoted resource-unreachable restart-waits scheduler set-on-one-node slow-start
-    standby-no-image standby-no-room standby-not-warm too-large waits workload-not-ready workload-released writes-unsafe
-"""
+def _declare(severity: str, answer: str, names: str) -> dict[str, Code]:
+    return dict.fromkeys(names.split(), Code(severity, answer))
+
+
+_NO_OBSTACLES = {
+    # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
+    **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed no-self-fence"),
+    **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
+    **_declare(WARNING, YES, "node-tainted zone-lost"),
+    # It is down or failing where it is, which does not keep it from leaving a dead node.
+    **_declare(CRITICAL, YES, "resource-degraded resource-down resource-gone resource-multiply-active"),
+    **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),
+    **_declare(WARNING, YES, "resource-recovering resource-stopping resource-unpromoted restart-waits slow-start"),
+    **_declare(WARNING, YES, "waits workload-not-ready workload-released"),
+    # These pass within seconds, or another finding takes their place.
+    **_declare(WARNING, YES, "fencing member-gone new-leader node-silent"),
+    # A failover is slower, or moves a disk instead of promoting a replica.
+    **_declare(WARNING, YES, "master-alone pull-hangs replica set-on-one-node standby-no-room standby-not-warm"),
+    **_declare(WARNING, YES, "too-large"),
+    # These concern faults other than the loss of one node.
+    **_declare(WARNING, YES, "disk-unprobed node-unreachable resource-unreachable set-in-one-zone zone-stops-writes"),
+    # The data or the clients are at risk, with or without a failover.
+    **_declare(CRITICAL, YES, "replica-exposed two-servers unsupported-server writes-wait"),
+    **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe writes-unsafe"),
+    # hamgr stops or fences these pods by itself.
+    **_declare(CRITICAL, YES, "late-pod misnamed-instance stray-instance unknown-instance unwatched-instance"),
+    # No failover uses what is wrong here.
+    **_declare(WARNING, YES, "alert borrowed-label config-map configuration-invalid etcd-certificate-expires"),
+    **_declare(WARNING, YES, "helper-refused key-unusable misconfigured scheduler"),
+    "not-replicable": Code(WARNING, YES, refuses=True),
+    "start-impossible": Code(WARNING, YES, refuses=True),  # of a new template; a failover uses the previous one
+}
 
 _NOTICES = """
     agent-note budget-blocks-eviction configuration-not-copied disk-multi-attach disks-unseen etcd-few-members
-    heartbeats-blocked ignores-sigterm labels-unseen last-resort-node load-balancer-mode not-rehearsed readiness-delay
-    reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update secrets-unseen service-selector
-    single-attacher slow-storage standby-warming template-changed unprotected webhooks-unseen workload-managed
+    heartbeats-blocked ignores-sigterm kubelet-port-closed labels-unseen last-resort-node load-balancer-mode
+    not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
+    secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
+    template-changed unprotected webhooks-unseen workload-managed
 """
 
-CODES = {
-    **_OBSTACLES,
-    "start-impossible": Code(WARNING, refuses=True),  # of a new template; a failover uses the previous one
-    **dict.fromkeys(("label-invalid", "label-lost"), Code(WARNING, ends_protection=True)),
-    "not-replicable": Code(WARNING, refuses=True),
-    "node-unreachable": Code(WARNING),
-    **dict.fromkeys(("promotion-waits", "set-in-one-zone", "zone-lost", "zone-stops-writes"), Code(WARNING)),
-    "set-needs-api-server": Code(NOTICE),
-    "slow-detection": Code(NOTICE),
-    "store-full": Code(CRITICAL),
-    **dict.fromkeys(_CRITICAL.split(), Code(CRITICAL)),
-    **dict.fromkeys(_WARNINGS.split(), Code(WARNING)),
-    **dict.fromkeys(_NOTICES.split(), Code(NOTICE)),
-}
-_UNKNOWN = Code()
+CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}
+_UNKNOWN = Code(WARNING, UNSURE, "Upgrade this command to the leader's version, which knows the finding")
 
 
 def look_up(code: str) -> Code:
-    """A code of a newer version is a plain warning."""
+    """A code of a newer version is a warning that may be an obstacle."""
     return CODES.get(code, _UNKNOWN)

@@ -12,6 +12,7 @@ from typing import Any
 WORKLOAD_DOWN, WORKLOAD_UP = "workload_down", "workload_up"  # codes that begin and end a protected workload's outage
 WORKLOAD_STEP = "workload_step"  # its failover has a new phase, or a new reason to wait
 WORKLOAD_EVENTS = (WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP)
+TWO_SERVERS = "two_servers"  # Kubernetes runs two pods of a protected workload on one claim
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from math import inf
 from typing import Any, NamedTuple
 
-from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
+from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_EVENTS, WORKLOAD_UP, Event
 from hamgr.api.incident import Incident, Outage, Step
 from hamgr.api.incident import seconds as seconds
 from hamgr.api.incident import text_of as text_of
@@ -18,6 +18,7 @@ from hamgr.api.workload_outages import find_last_service, list_workload_outages
 
 _REST_S = 15.0  # what follows later than this on a cluster at rest is another story
 _AFTERMATH_S = 5.0
+_OVERLAP_FOLLOWS_S = 300.0  # a second pod may still be pulling its image when the first one is ready
 _LEADERSHIP = ("leader", "handing_over")  # on a cluster at rest: the beginning of another story, if of any
 _TOLD = frozenset(("node", "leader", "handing_over", "order", "transition", "decision", "transition_ended"))
 _TOLD |= {"operation", "fence", "fencing_held", "ailing", "recovered", "refused", "waiting"}
@@ -126,7 +127,9 @@ def incidents(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus]
     events = list(events)
     readings = [(number, event) for number, event in events if event.code == "old_primary_read"]  # may come days later
     stories = _stories(events, fences)
-    return tuple(_told(story, first, readings) for story in stories if (first := story.first) is not None)
+    overlaps = [event for _, event in events if event.code == TWO_SERVERS]
+    told = ((story, _told(story, first, readings)) for story in stories if (first := story.first) is not None)
+    return tuple(_doubt_overlapped_data(incident, story, overlaps) for story, incident in told)
 
 
 # --- which events belong together --------------------------------------------------------------------------------
@@ -575,6 +578,19 @@ def _data(story: _Story, outages: Sequence[Outage], readings: Sequence[Numbered]
     if proved:
         why = f"the disk was not attached elsewhere before {' and '.join(proved)} was confirmed to have stopped writing"
     return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
+
+
+def _doubt_overlapped_data(incident: Incident, story: _Story, overlaps: Sequence[Event]) -> Incident:
+    """Damage by two servers often shows only at the next crash recovery, so earlier overlaps count too."""
+    names, until = {outage.resource for outage in incident.outages}, story.noted[-1].at + _OVERLAP_FOLLOWS_S
+    found = [each for each in overlaps if each.resource in names and (_time(each) or 0.0) <= until]
+    if not found:
+        return incident
+    text = (
+        f"Not confirmed: two pods of {some_of(sorted({each.resource for each in found}))} have run on one disk, last "
+        f"at {found[-1].at}. Unless the application locks its files, its data may be damaged."
+    )
+    return replace(incident, data=text, data_certain=False)
 
 
 def _is_settled(fence: FenceStatus, story: _Story) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from hamgr.api.codes import ANSWERS, MOVING, NO, UNCHECKED, YES, look_up
+from hamgr.api.codes import ANSWERS, CODES, MOVING, NO, UNCHECKED, YES, look_up
 from hamgr.api.status import Finding, ResourceStatus, StatusDoc, WorkloadStatus
 from hamgr.cib.instances import base_of
 
@@ -37,13 +37,18 @@ class Verdict:
         return {"answer": self.answer, "reasons": reasons}
 
 
+def is_obstacle(finding: Finding) -> bool:
+    code = look_up(finding.code)
+    return code.answer != YES and not (code.only_cluster_wide and finding.node)
+
+
 def judge(findings: Iterable[Finding]) -> Verdict:
     """Return the verdict on one workload or instance, given all findings that concern it."""
 
     def rank(finding: Finding) -> tuple[int, bool, str]:
         return -ANSWERS.index(look_up(finding.code).answer), finding.code != _UNMANAGED, finding.code
 
-    reasons = sorted((each for each in dict.fromkeys(findings) if look_up(each.code).answer != YES), key=rank)
+    reasons = sorted((each for each in dict.fromkeys(findings) if is_obstacle(each)), key=rank)
     return Verdict(look_up(reasons[0].code).answer, tuple(reasons)) if reasons else Verdict()
 
 
@@ -58,7 +63,7 @@ class Verdicts:
     def __init__(self, status: StatusDoc) -> None:
         self._status = status
         self._about: dict[str, list[Finding]] = {}
-        for finding in (*status.found, *(each for each in status.notices if each.resource)):
+        for finding in (*status.found, *(each for each in status.notices if each.resource and each.code in CODES)):
             self._about.setdefault(finding.resource or finding.node, []).append(finding)
 
     def select_for_workload(self, workload: WorkloadStatus) -> list[Finding]:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import click
 
-from hamgr.api.codes import YES, look_up
+from hamgr.api.codes import look_up
 from hamgr.api.exits import Exit
 from hamgr.api.requests import CheckResult, Diagnose, Diagnosis
 from hamgr.api.status import CRITICAL, MOST_OF_A_KIND, Finding, StatusDoc, shorten, some_of
-from hamgr.api.verdict import Verdict, Verdicts
+from hamgr.api.verdict import Verdict, Verdicts, is_obstacle
 from hamgr.api.wire import to_value
 from hamgr.cli.cluster_file import read_cluster_file
 from hamgr.cli.connection import open_store, target
@@ -58,7 +58,7 @@ def _grade(finding: Finding, *, is_reason: bool = False) -> Finding:
     code = look_up(finding.code)
     return (
         replace(finding, severity=CRITICAL)
-        if is_reason or code.ends_protection or (code.answer != YES and not code.spares_resources)
+        if is_reason or code.ends_protection or (is_obstacle(finding) and not code.spares_resources)
         else finding
     )
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
 
+from hamgr.api.codes import YES, look_up
 from hamgr.api.status import Finding
 from hamgr.cli.connection import Target
 from hamgr.doctor.next_pod import INCONCLUSIVE, rehearse_next_pod
@@ -34,7 +35,7 @@ def _rehearse(kube: Kube, name: str) -> Iterator[Finding]:
     namespace, kind, short = parse_reference(name)
     workload = Workload.collect(kind, kube.get(kind.path(short, namespace)), kube.list(POD.collection(namespace)).items)
     found = list(rehearse_next_pod(kube, workload))
-    for finding in (each for each in found if each.code not in INCONCLUSIVE):
+    for finding in (each for each in found if look_up(each.code).answer != YES):
         yield replace(finding, text=f"{finding.text}. This was found with your rights; hamgrd does not see it")
     if not found:
         text = f"with your rights, a dry run has admitted the next pod of {name}, and its Secrets exist"

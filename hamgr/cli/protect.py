@@ -33,7 +33,8 @@ from hamgr.fencer.unfence import unfence_by_order
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
+from hamgr.kube.objects import DEPLOYMENT, NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
+from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
     ANNOTATION_UNPROTECTED,
@@ -48,6 +49,10 @@ from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
 _NOTICE_S = 30.0
+_OFFER_RECREATE = (
+    "With its strategy RollingUpdate, an upgrade can run two servers on the disk, or hang and block failovers. "
+    "Also set the strategy Recreate? Nothing restarts now; later upgrades stop the old pod first."
+)
 
 
 def _label_options(function: F) -> F:
@@ -103,6 +108,20 @@ def _judge(store: Store, name: str, own: Sequence[Finding]) -> Verdict:
     return Verdicts(status).judge_workload(next((w for w in status.protected if w.id == name), WorkloadStatus(name)))
 
 
+def _may_set_recreate(kind: Kind, obj: Obj, name: str, *, is_asked: bool) -> bool:
+    """Return whether the strategy is to be changed, and that restarts nothing. Raises CommandError if `is_asked`."""
+    if is_asked and kind is not DEPLOYMENT:
+        raise CommandError(f"--recreate applies only to a Deployment, and {name} is none", Exit.USAGE)
+    if kind is not DEPLOYMENT or not uses_rolling_update(obj):
+        return False
+    if is_asked and is_rolling_out(obj):
+        raise CommandError(
+            f"cannot set the strategy of {name} during a rollout: Recreate would restart it with the new revision. "
+            "Finish or undo the rollout, or leave out --recreate. Nothing was changed"
+        )
+    return not is_rolling_out(obj)
+
+
 def _tell_leader(where: Target, name: str) -> bool:
     """Announce the end of a protection. Return False if no leader has heard it."""
     with suppress(CommandError, StoreError), closing(open_store(where)) as store:
@@ -120,9 +139,23 @@ def _tell_leader(where: Target, name: str) -> bool:
     is_flag=True,
     help="Accept that a fenced replica of a StatefulSet may still run, without its disk, beside its replacement.",
 )
+@click.option(
+    "--recreate",
+    is_flag=True,
+    help="Also set a Deployment's strategy to Recreate, so that an upgrade never has two pods on its disk.",
+)
 @click.pass_context
 def protect(
-    ctx: click.Context, /, *, workload: str, namespace: str, yes: bool, dry_run: bool, allow_replicas: bool, output: str
+    ctx: click.Context,
+    /,
+    *,
+    workload: str,
+    namespace: str,
+    yes: bool,
+    dry_run: bool,
+    allow_replicas: bool,
+    output: str,
+    recreate: bool = False,
 ) -> int:
     """Make a workload fail over when its node dies: deployment/NAME, statefulset/NAME or pvc/NAME.
 
@@ -140,20 +173,30 @@ def protect(
                 for script in explain_conversions(kube, kind, obj, diagnosis.findings):
                     click.echo(f"{script}\n", err=True)
                 raise CommandError(f"cannot protect {name}: a failover would not work. Nothing was changed")
+            may_recreate = _may_set_recreate(kind, obj, name, is_asked=recreate)
             annotations: dict[str, str | None] = {ANNOTATION_REPLICAS: "true"} if allow_replicas else {}
             annotations |= dict.fromkeys(annotations_of(obj).keys() & {ANNOTATION_UNPROTECTED})
             metadata = {"labels": PROTECTED} | ({"annotations": annotations} if annotations else {})
-            patch = Patch(kind, name_of(obj), namespace_of(obj), {"metadata": metadata})
+            sets_strategy = may_recreate and recreate
+            if not dry_run:
+                also = " and the strategy Recreate" if sets_strategy else ""
+                confirm(f"Set the label {LABEL_PROTECT}=true{also} on {name}? Nothing restarts.", yes)
+                if may_recreate and not (recreate or yes):
+                    sets_strategy = click.confirm(_OFFER_RECREATE, default=True, err=True)
+            if sets_strategy and not dry_run:  # a rollout may have begun while the questions waited
+                _may_set_recreate(kind, _read_object(kube, name, "")[1], name, is_asked=True)
+            body = {"metadata": metadata} | ({"spec": RECREATE} if sets_strategy else {})
+            patch = Patch(kind, name_of(obj), namespace_of(obj), body)
             if dry_run:
                 return _report(output, render_patches([patch]), workload=name, patch=patch.body)
-            confirm(f"Set the label {LABEL_PROTECT}=true on {name}? Nothing restarts.", yes)
             patch.apply(kube)
             if not _await_status(store, partial(_is_listed, name)):
                 text = f"{name} has the label, but hamgr's leader has not confirmed it: see `hamgr status`"
                 raise CommandError(text, Exit.TIMEOUT)
             verdict = _judge(store, name, own)
     lines = [f"{name} is protected. To undo: hamgr unprotect {name}", *explain_verdict(verdict)]
-    lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true" there too.')
+    also = " and the strategy Recreate" if sets_strategy else ""
+    lines.append(f'If Helm or Git has its manifest, add the label {LABEL_PROTECT}: "true"{also} there too.')
     return _report(output, "\n".join(lines), workload=name, protected=True, verdict=verdict.to_value())
 
 

@@ -61,6 +61,8 @@ class NodeView:
     lease_age_s: seconds since the node's Lease was last *seen to change*, by our monotonic clock; None without one.
     answers: the kubelet's own port has answered us just now. silent_s: for how long each dial of that port has met
         silence; None when it has not, or was not dialed, which is done only once the Lease is late.
+    is_port_closed: that port did not answer while the node was well either, or is silent while the machine answers on
+        another. Then only the Lease can tell.
     heard: something that runs on the node has itself answered a monitor that was begun after the Lease had become late.
     renewed: the Lease of a node that is down was renewed since then, and nobody is fencing it.
     """
@@ -78,6 +80,7 @@ class NodeView:
     lease_age_s: float | None = None
     answers: bool = False
     silent_s: float | None = None
+    is_port_closed: bool = False
     heard: bool = False
     renewed: bool = False
     executor: bool | None = None  # on a node without a kubelet: whether its executor holds its lease; None: it has none
@@ -121,7 +124,8 @@ def judge(before: MembershipState, view: NodeView, limits: Limits) -> Membership
             if not limits.settled or view.unasked:
                 return MembershipState.MEMBER
             # Its hamgrd alone is gone. Whoever has promised to stop its instances then does so by now.
-            only_hamgrd = view.answers and not _silent(view, limits) and not view.promised
+            may_live = view.answers or (view.is_port_closed and not view.deleted)
+            only_hamgrd = may_live and not _silent(view, limits) and not view.promised
             return MembershipState.KUBELET if only_hamgrd else MembershipState.LOST
         case MembershipState.KUBELET:
             is_lost = not alive and _silent(view, limits) and not _only_our_view(view)

@@ -17,6 +17,7 @@ from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.executor.registry import Registry
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.kube.occupancy import Occupancy
 from hamgr.protection.catalog import Catalog
 
@@ -47,6 +48,7 @@ class Parts:
     sync_executors: Callable[[], None] = lambda: None  # `ExecutorLink.advance`
     catalog: Catalog | None = None  # of protected workloads
     rehearsed: dict[str, tuple[Finding, ...]] = field(default_factory=dict)  # by `Rehearsals`; for any thread
+    tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy
 
     @property

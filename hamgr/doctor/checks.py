@@ -15,6 +15,7 @@ from hamgr.doctor import casualties, fencing, light, protected, services, zones
 from hamgr.doctor.etcd import check_etcd_members
 from hamgr.doctor.facts import DaemonFacts, Facts
 from hamgr.doctor.lenders import MANAGERS_CHECK, check_budgets, check_managers
+from hamgr.kube.kubelets import port_of
 from hamgr.kube.objects import NODE, name_of
 from hamgr.kube.volumes import UnusableVolume, attachable_volume_of
 from hamgr.protection.replacement import report_destinations
@@ -50,6 +51,18 @@ def check_heartbeats(facts: DaemonFacts) -> Iterator[Finding]:
             "when its lease expires. Open the heartbeat port (9434, UDP and TCP) between the nodes"
         )
         yield Finding("heartbeats-blocked", text)
+
+
+def check_kubelet_ports(facts: Facts) -> Iterator[Finding]:
+    closed = [facts.cache.get(NODE, name) for name in sorted(facts.closed_kubelets) if name not in facts.judge.down]
+    if nodes := list(filter(None, closed)):
+        ports = ", ".join(sorted({str(port_of(node)) for node in nodes}))
+        text = (
+            f"the leader cannot reach the kubelet of {some_of(list(map(name_of, nodes)))} on TCP port {ports}, so a "
+            "crash there is noticed only by its Lease, after up to 25 s. Let hamgrd connect to that port: check "
+            "NetworkPolicies, security groups and firewalls"
+        )
+        yield Finding("kubelet-port-closed", text)
 
 
 def check_members(facts: DaemonFacts) -> Iterator[Finding]:
@@ -129,6 +142,7 @@ DAEMON_CHECKS = (
 CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
     Check("rights", check_rights),
     *DAEMON_CHECKS,
+    Check("kubelets' ports", check_kubelet_ports),
     Check("CSI attacher", casualties.check_attachers),
     Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons),
     Check("zones", zones.check_zones),

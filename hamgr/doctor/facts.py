@@ -54,7 +54,7 @@ def take_survey(kube: Kube, cache: Cache, cib: Cib) -> Survey:
 @dataclass(frozen=True)
 class DaemonFacts:
     """members: the nodes that run hamgrd. unheard: those whose heartbeats have never reached the leader.
-    silent: those whose heartbeats stopped a while ago."""
+    silent: those whose heartbeats stopped a while ago. closed_kubelets: the nodes whose kubelets do not answer it."""
 
     members: Collection[str]
     unheard: Collection[str]
@@ -62,6 +62,7 @@ class DaemonFacts:
     etcd: StoreConfig | None = field(default=None, kw_only=True)
     etcd_down: Collection[str] = field(default=(), kw_only=True)  # endpoints
     silent: Collection[str] = field(default=(), kw_only=True)
+    closed_kubelets: Collection[str] = field(default=(), kw_only=True)
 
     @property
     def is_light(self) -> bool:

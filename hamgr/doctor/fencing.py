@@ -31,7 +31,7 @@ def _find_obstacles(facts: Facts, subject: Subject) -> Iterator[tuple[str, str]]
         yield from (("unfenceable", why) for why in refusals)
         return
     unprovable = list(judge.find_unprovable(placement))
-    for why in provable.explain_unfit_levels(judge.config, placement.node, unprovable, is_protected=True):
+    for why in judge.explain_unfit_levels(placement.node, unprovable, is_protected=True):
         yield "fence-device-unfit" if judge.list_power_levels(placement.node) else "unfenceable", str(why)
 
 
@@ -67,7 +67,7 @@ def check_node_fences(facts: Facts) -> Iterator[Finding]:
     for subject in serving:
         found[subject.node] += provable.check_pod(cache, subject.pod, config.drivers)
     for node in sorted(filter(None, found)):
-        if unfit := provable.explain_unfit_levels(config, node, [*found[node], *anywhere][:1]):
+        if unfit := facts.judge.explain_unfit_levels(node, [*found[node], *anywhere][:1], is_protected=False):
             why = "; ".join(map(str, unfit))
             text = f"if {node} were lost, nothing on it would fail over before `hamgr fence --confirm {node}`: {why}"
             yield Finding("unfenceable", text, node=node)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from hamgr.api.status import Finding, some_of
+from hamgr.kube.admission import find_policy, is_by_admission
 from hamgr.kube.errors import AlreadyExists, Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import POD, STATEFUL_SET, Kind, Obj, is_terminating, listed_in, name_of, namespace_of
@@ -19,17 +20,20 @@ from hamgr.kube.webhooks import POLICY
 from hamgr.protection.workloads import Workload
 
 NOT_REHEARSED, SECRETS_UNSEEN, UNSURE = "not-rehearsed", "secrets-unseen", "rehearsal-unsure"
-INCONCLUSIVE = frozenset({NOT_REHEARSED, SECRETS_UNSEEN, UNSURE})
+REFUSED = "admission-unsure"
+INCONCLUSIVE = frozenset({NOT_REHEARSED, SECRETS_UNSEEN, UNSURE, REFUSED})
 """Codes of checks that another user's rights may settle."""
 REFUSALS = (400, 403, 404, 422)  # by a webhook, a policy or RBAC, a missing namespace, validation
 _BY_RBAC = re.compile(r'cannot \w+ resource "')
-_BY_POLICY = re.compile(r"ValidatingAdmissionPolicy '([^']+)'")
-_ABOUT_THE_SENDER = re.compile(r"\b(hamgrd?|system:serviceaccount|userInfo|controllers?|directly)\b", re.IGNORECASE)
+_OWN_POLICY = "hamgrd-pods"  # it judges only what hamgrd sends
+_ABOUT_THE_SENDER = re.compile(
+    r"(?<![\w./-])(hamgrd?|system:serviceaccount|userInfo|controllers?|directly)(?![\w/-])", re.IGNORECASE
+)
 _SET_BY_KUBERNETES = ("nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")
 
 
 def is_lack_of_rights(error: KubeError) -> bool:
-    return isinstance(error, Forbidden) and bool(_BY_RBAC.search(error.message))
+    return isinstance(error, Forbidden) and not is_by_admission(error) and bool(_BY_RBAC.search(error.message))
 
 
 def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
@@ -50,10 +54,11 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
     if missing := missing_reference(pod, read):
         yield Finding("unstartable", f"{name} cannot fail over or restart: {missing}", resource=name)
     try:
-        with suppress(AlreadyExists):  # admission comes before the check of the name
-            kube.post(POD.collection(workload.namespace), pod)
+        kube.post(POD.collection(workload.namespace), pod)
     except KubeError as error:
-        if is_lack_of_rights(error):
+        if is_by_admission(error):
+            yield _report_refusal(kube, workload, error)
+        elif is_lack_of_rights(error):
             text = (
                 f"admission and images of the next pod of {name} are not checked, and its images are not pulled in "
                 f"advance: hamgrd may not create pods in namespace {workload.namespace}"
@@ -65,7 +70,7 @@ def rehearse_next_pod(kube: Kube, workload: Workload) -> Iterator[Finding]:
                 "that room first, and further quotas are not checked"
             )
             yield Finding(UNSURE, text, resource=name)
-        else:
+        elif not isinstance(error, AlreadyExists):  # admission comes before the check of the name
             yield _report_refusal(kube, workload, error)
     if unread:
         text = f"{some_of(unread)}, which the next pod of {name} needs, is not checked: hamgrd may not read it"
@@ -78,20 +83,32 @@ def _report_refusal(kube: Kube, workload: Workload, error: KubeError) -> Finding
         text = f"{name} cannot fail over or restart, because its next pod would be refused: {error.message}"
         return Finding("unstartable", text, resource=name)
     text = f"a dry run could not tell whether the next pod of {name} would be admitted: {error.message}"
-    return Finding(UNSURE, text, resource=name)
+    return report_doubt(name, text, error)
+
+
+def report_doubt(name: str, text: str, error: KubeError) -> Finding:
+    """Report a dry run that has failed, although the real request may succeed. This holds no fence."""
+    is_refusal = is_by_admission(error) and not find_policy(error).startswith(_OWN_POLICY)
+    return Finding(REFUSED if is_refusal else UNSURE, text, resource=name)
 
 
 def _may_spare_the_controller(kube: Kube, workload: Workload, error: KubeError) -> bool:
-    """Return whether the refusal may come from who sent the pod, or from copying one that admission has changed."""
-    if policy := _BY_POLICY.search(error.message):
+    """Return whether the refusal may come from who sent the pod, or from copying one that admission has changed.
+
+    A webhook's rules cannot be read. Its words decide only whether the old pod is kept, and never give a yes.
+    """
+    if (policy := find_policy(error)).startswith(_OWN_POLICY):
+        return True
+    if policy:
         with suppress(KubeError):
-            return bool(re.search("userInfo|authorizer", json.dumps(kube.get(POLICY.path(policy[1]))["spec"])))
-    elif error.message.startswith("admission webhook ") or not isinstance(error, Forbidden):
+            return bool(re.search("userInfo|authorizer", json.dumps(kube.get(POLICY.path(policy))["spec"])))
+    elif is_by_admission(error) or not isinstance(error, Forbidden):
         if not _follows_template(workload):
             return True
     else:
         return False  # Pod Security, quotas and the other built-in checks treat all senders alike
-    return bool(_ABOUT_THE_SENDER.search(re.sub(r'^(admission webhook|pods) "[^"]*"', "", error.message)))
+    words = re.sub(r'^(admission webhook|pods) "[^"]*"', "", error.message)
+    return bool(_ABOUT_THE_SENDER.search(words))
 
 
 def _follows_template(workload: Workload) -> bool:

@@ -12,9 +12,10 @@ from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, SERVICE, controller_of, labels_of, name_of, namespace_of, uid_of
 from hamgr.kube.pods import has_ended
 from hamgr.kube.volumes import explain_multi_attach, written_claims
+from hamgr.kube.workloads import find_parent
 from hamgr.protection.advice import advise
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.workloads import LABEL_PROTECT, WORDS, find_parent, format_id
+from hamgr.protection.workloads import LABEL_PROTECT, WORDS, format_id
 
 MOST_WORKLOADS, MOST_NODES = 1000, 500
 

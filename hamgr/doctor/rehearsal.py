@@ -9,8 +9,9 @@ from functools import partial
 from math import inf
 
 from hamgr.api.status import Finding, some_of
-from hamgr.doctor.next_pod import INCONCLUSIVE, REFUSALS, UNSURE, is_lack_of_rights, rehearse_next_pod
+from hamgr.doctor.next_pod import INCONCLUSIVE, REFUSALS, UNSURE, is_lack_of_rights, rehearse_next_pod, report_doubt
 from hamgr.doctor.subject import Subject
+from hamgr.kube.admission import is_by_admission
 from hamgr.kube.affinity import matches_selector
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
@@ -65,11 +66,12 @@ class Rehearsal:
         name = subject.id
         for what, send in self._list_requests(subject):
             try:
-                with suppress(NotFound):
-                    send()
-            except (Barred, Conflict):
-                raise
+                send()
             except KubeError as error:
+                if isinstance(error, Barred | Conflict) and not is_by_admission(error):
+                    raise
+                if isinstance(error, NotFound) and not is_by_admission(error):
+                    continue
                 if is_lack_of_rights(error):
                     yield _report_rights(name, subject.namespace, what)
                 elif error.code in REFUSALS:
@@ -77,7 +79,7 @@ class Rehearsal:
                     yield Finding("fence-refused", text, resource=name)
                 else:
                     text = f"a dry run could not tell whether hamgrd may {what} for {name}: {error.message}"
-                    yield Finding(UNSURE, text, resource=name)
+                    yield report_doubt(name, text, error)
 
     def _list_requests(self, subject: Subject) -> Iterator[tuple[str, Callable[[], object]]]:
         kube, pod = self._kube, subject.pod

@@ -11,8 +11,9 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from hamgr.fencer import effects, machine, observe
+from hamgr.fencer.handover import check_handover
 from hamgr.fencer.level_table import spec_of
-from hamgr.fencer.machine import Act, Adopt, Advance, Fail, Wait
+from hamgr.fencer.machine import Act, Adopt, Advance, Fail, Skip, Wait
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import STEPPED_OVER, FenceRecord, NotOurs, Phase
 from hamgr.fencer.seen import Seen
@@ -46,7 +47,7 @@ def _phase(
         seen = _look(kube, record, cluster)
         if machine.in_another_boot(record, seen):
             return record, None
-        match machine.next_step(record, seen):
+        match check_handover(kube, record, machine.next_step(record, seen)):
             case Act() as act:
                 if not may_act():
                     raise NotOurs("this hamgrd is no longer the leader")
@@ -57,6 +58,9 @@ def _phase(
             case Adopt(pods, volumes):
                 known = {volume.pv: volume for volume in (*record.volumes, *volumes)}
                 record = replace(record, pods=(*record.pods, *pods), volumes=tuple(known.values()))
+            case Skip(workloads, why):  # each gets a fence of its own
+                for workload in workloads:
+                    record = record.skip(workload, why, record.ended_at)
             case Wait(what):
                 return record, what
             case Fail(why):

@@ -12,6 +12,7 @@ import structlog
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.devices.configured import make_devices, verify_devices
 from hamgr.fencer.devices.device import DeviceError
+from hamgr.fencer.devices.health import NO_ANSWER
 from hamgr.fencer.kube_events import report
 from hamgr.fencer.plan import Plan, plan
 from hamgr.fencer.reasons import Reason
@@ -121,7 +122,7 @@ class Fencer:
             try:
                 found[node] = self._around.devices[name].state(node)
             except DeviceError as error:
-                found[node] = f"no answer: {error}"
+                found[node] = f"{NO_ANSWER}{error}"
         return found
 
     def close(self) -> None:

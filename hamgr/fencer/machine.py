@@ -164,6 +164,8 @@ def after_failure(record: FenceRecord, why: Reason, at: float) -> FenceRecord:
     tried = (*record.tried, Tried(level.level, record.attempt, why.code, why.data))
     record = record.noted(why.code, at, **why.data)
     record = replace(record, tried=tried, phase=Phase.INTENT, proofs=(), ended_boots=())
+    if why.code == "outdated":
+        return replace(record, outcome=Outcome.FAILED, ended_at=at)
     if why.code == "node-restarted":
         record = replace(record, boot_id="")  # the next attempt is about the boot that it finds
     if why.code == "node-restarted" and (not spec.switches_off or record.attempt >= level.attempts):
@@ -179,6 +181,10 @@ def after_failure(record: FenceRecord, why: Reason, at: float) -> FenceRecord:
 def _advance(record: FenceRecord, proofs: tuple[Proof, ...] = (), note: Reason | None = None) -> Advance:
     phases = spec_of(record).phases
     return Advance(phases[phases.index(record.phase) + 1], proofs, note)
+
+
+def skip_phase(record: FenceRecord, why: Reason) -> Advance:
+    return _advance(record, note=why)
 
 
 def _intent(record: FenceRecord, seen: Seen) -> Step:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -337,26 +338,29 @@ class _VolumeFinder:
         """A claim's disk. planned: no recorded start names it, so one that does not exist was never used: it is no
         obstacle. Should it have existed once, its former disks are taken from the node if they are attached there."""
         try:
-            pv_name = (self._read(PVC, claim, namespace).get("spec") or {}).get("volumeName")
+            pvc = self._read(PVC, claim, namespace)
         except NotFound:
             if planned:
                 self._former_claims.add((namespace, claim))
             else:
                 self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind="claim not found"))
             return
-        if not pv_name:
-            return  # an unbound claim has no disk yet
-        try:
-            pv = self._pvs[pv_name] = self._pvs.get(pv_name) or self._read(PV, str(pv_name))
-        except NotFound:
+        if not volumes.was_bound(pvc):
+            return  # it has no disk yet, whichever it names
+        if (pv := volumes.find_bound_pv(pvc, self._read_pv)) is None:
             self.obstacles.append(reason("volume-unprovable", volume=claim, pod=user, kind="volume not found"))
             return
         is_used_here = user in self._users[namespace, claim]
         if is_used_here or not planned:  # a disk that never started must not bar the fence of every node
             self.obstacles += obstacles.of_claim(pv, claim, user, read_only=read_only, is_used_here=is_used_here)
-        if pv_name not in self._by_pv and obstacles.is_to_detach(pv, read_only=read_only):
+        if name_of(pv) not in self._by_pv and obstacles.is_to_detach(pv, read_only=read_only):
             volume = volumes.volume_of(pv)
             self._by_pv[volume.pv] = VolumeRef(volume.pv, volume.driver, volume.handle, namespace, claim)
+
+    def _read_pv(self, name: str) -> Obj | None:
+        with suppress(NotFound):
+            self._pvs[name] = self._pvs.get(name) or self._read(PV, name)
+        return self._pvs.get(name)
 
     def _read(self, kind: Kind, name: str, namespace: str = "") -> Obj:
         """One object. Raises NotFound."""

@@ -30,8 +30,8 @@ def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery
     def find_obstacle(workload: Protected, users: list[Obj]) -> Reason | None:
         if foreign := next((pod for pod in users if _is_foreign(pod, workload)), None):
             return reason("shared-claim", pod=name_of(foreign))
-        is_running = not all(map(pods.has_ended, users))
-        if is_running and not target.ordered and (held := explain_hold(workload, target.node, bool(found.node.ready))):
+        may_stay = not target.ordered and not all(map(pods.has_ended, users))
+        if held := explain_hold(workload, target.node, bool(found.node.ready), may_keep_pod=may_stay):
             return held
         if level.ends_all_pods:
             return None
@@ -51,8 +51,12 @@ def add_protected(kube: Kube, target: Target, level: LevelSpec, found: Discovery
     return found
 
 
-def explain_hold(workload: Protected, node: str, is_node_ready: bool) -> Reason | None:
-    """Return why the workload's old pod must not be given up yet."""
+def explain_hold(workload: Protected, node: str, is_node_ready: bool, *, may_keep_pod: bool = True) -> Reason | None:
+    """Return why the workload must not be fenced yet. may_keep_pod: it has a pod there, and no operator insists."""
+    if workload.contested:
+        return reason("disk-contested", why=workload.contested)
+    if not may_keep_pod:
+        return None
     if workload.keep:
         return reason("cannot-start", why=workload.keep)
     return reason("until-not-ready", why=workload.wait, node=node) if workload.wait and is_node_ready else None
@@ -68,6 +72,12 @@ def see_arrivals(kube: Kube, record: FenceRecord) -> tuple[ArrivalSeen, ...]:
         for pod in _select_users(on_node, workload)
         if uid_of(pod) not in known
     )
+
+
+def list_users(kube: Kube, target: Target) -> list[Obj]:
+    """Return the pods on the node that use a claim of the target's protected workloads."""
+    on_node = _list_neighbors(kube, target.node, target.protected)
+    return [pod for workload in target.protected for pod in _select_users(on_node, workload)]
 
 
 def _list_neighbors(kube: Kube, node: str, workloads: Iterable[Protected]) -> list[Obj]:

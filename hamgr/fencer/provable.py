@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from hamgr.fencer import obstacles
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.levels import manual
@@ -79,8 +81,37 @@ def list_automatic_levels(config: FencingConfig, node: str) -> list[LevelConfig]
     return [each for each in config.levels_for(node) if each.level != manual.LEVEL.name]
 
 
+@dataclass(frozen=True, slots=True)
+class LevelHealth:
+    """What the leader has found out about the means of fencing. By default, nothing is known against any.
+
+    devices: the last test of each. not_self_fencing: the nodes that do not promise to fence themselves.
+    """
+
+    devices: Mapping[str, DeviceHealth] = field(default_factory=dict)
+    not_self_fencing: Collection[str] = ()
+
+    def explain_failure(self, config: FencingConfig, level: LevelConfig, node: str) -> Reason | None:
+        """Return why the level would fail for the node, although it is configured correctly."""
+        if LEVELS[level.level].needs_promise and node in self.not_self_fencing:
+            return reason("no-self-fence", node=node)
+        for name in level.devices:
+            tested = self.devices.get(name)
+            if tested and tested.config == config.devices.get(name) and (why := tested.explain_trouble(node)):
+                return reason("device-broken", device=name, why=why)
+        return None
+
+
+ALL_HEALTHY = LevelHealth()
+
+
 def explain_unfit_levels(
-    config: FencingConfig, node: str, unprovable: Sequence[Reason], *, is_protected: bool = False
+    config: FencingConfig,
+    node: str,
+    unprovable: Sequence[Reason],
+    *,
+    is_protected: bool = False,
+    health: LevelHealth = ALL_HEALTHY,
 ) -> list[Reason]:
     """Return why each of the node's automatic levels would fail; empty if one would work, or if there is none.
 
@@ -93,6 +124,8 @@ def explain_unfit_levels(
             own = list(filter(None, [spec.unfit(PlannedFence(level, Target(node), Discovery(NodeSeen()), config))]))
         else:
             own = list(unprovable) if is_protected or not spec.needs_promise else []
+        if not own and (failure := health.explain_failure(config, level, node)):
+            own = [failure]
         if not own:
             return []
         found += (each for each in own if each not in found)

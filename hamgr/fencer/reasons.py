@@ -27,6 +27,7 @@ _TEXTS = {
     "request-hangs": (
         "the Kubernetes API server does not answer the request to {request}; an admission webhook may be down"
     ),
+    "disk-contested": "hamgr frees the disk as soon as only one pod is left: {why}",
     "node-returned": "the kubelet of {node} works, so the pod can stay",
     "pod-finalizer": "pod {pod} has the finalizer {finalizer}, which would keep its disk on the dead node",
     "shared-claim": (
@@ -59,6 +60,8 @@ _TEXTS = {
     "node-restarted": (
         "node {node} has rebooted (boot id {boot_id}) after it was confirmed off, and may run its pods again"
     ),
+    "outdated": "node {node} has rebooted or rejoined since this fence began, and now runs pod {pod}, which stays",
+    "device-broken": "{why} (`hamgr fence test {device}` tests it again)",
     "no-pod": "there is no pod to stop on node {node}, so its termination cannot be confirmed",
     "stop-unproved": "pod {pod} is gone, but its kubelet never reported its containers ended",
     # what did not happen in time
@@ -79,6 +82,7 @@ _TEXTS = {
     "taint-not-needed": (
         "node {node} still counts as Ready, so it cannot be tainted out-of-service: its volumes are detached one by one"
     ),
+    "taint-withheld": "node {node} is not tainted out-of-service, which would free all of its disks: {why}",
     "comes-back": "pods or VolumeAttachments deleted from node {node} keep being recreated",
     "release-late": "not released in time: {waiting}",
     "superseded": "fence {fence} has replaced it: an operator has confirmed that {node} is off",

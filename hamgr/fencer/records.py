@@ -107,6 +107,8 @@ class Protected:
     unprovable: why a detach would not prove that it has stopped writing; empty if it would.
     keep: why its replacement cannot start, so that the old pod must stay. wait: why it is fenced only once its node is
     NotReady. An operator's order overrides both.
+    contested: why several pods could start on a disk of it. Nothing overrides that.
+    shared, dead_nodes: what the fence needs to count those pods again (`hamgr.kube.takers`).
     """
 
     name: str
@@ -117,6 +119,9 @@ class Protected:
     unprovable: str = ""
     keep: str = ""
     wait: str = ""
+    contested: str = ""
+    shared: Mapping[str, int] = field(default_factory=dict, hash=False)
+    dead_nodes: tuple[str, ...] = ()
 
     @property
     def disks(self) -> list[tuple[str, str]]:

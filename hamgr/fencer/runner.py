@@ -16,10 +16,12 @@ import structlog
 from hamgr.fencer import effects, machine, observe, protected
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.devices.device import DeviceError
+from hamgr.fencer.handover import check_handover
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.machine import Act, Adopt, Advance, Effect, Fail, Prove, Skip, Step, Wait
 from hamgr.fencer.node_ids import read_node_ids
+from hamgr.fencer.outdated import explain_outdated
 from hamgr.fencer.reasons import Reason, drop_numbers, reason
 from hamgr.fencer.records import FenceRecord, NotOurs, Outcome, Phase, Proof, StepTime
 from hamgr.fencer.seen import PodSeen, Seen
@@ -58,6 +60,7 @@ class Run:
         self._around = around
         self.record = record
         self._last_pods: dict[str, Obj] = {}
+        self._may_be_outdated = bool(record.executed_by)
         self._powered_on = False
         self._awaits_rivals = True  # until a look shows that no parked pod is still leaving
         self._began = around.clock()
@@ -95,12 +98,17 @@ class Run:
 
     def _one_round(self) -> None:
         try:
+            if self._may_be_outdated:
+                if why := explain_outdated(self._around.kube, self.record, self._around.cluster):
+                    self._fail(why)
+                    return
+                self._may_be_outdated = False
             if not self._delayed:
                 self._hold_back()
             # Before the look: what goes during it is news.
             self._until_detached = self._around.until_detached(volume.attachment for volume in self.record.volumes)
             seen = self._look()
-            self._take(machine.next_step(self.record, seen), seen)
+            self._take(check_handover(self._around.kube, self.record, machine.next_step(self.record, seen)), seen)
         except (NotOurs, Stopped, Superseded):
             raise
         except WorkloadsHindered as error:

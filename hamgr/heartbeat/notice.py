@@ -104,6 +104,11 @@ class Notice:
         silent_s = self.measure_silence_s(node)
         return silent_s < SUSPECT_S or not self._is_unanswered(node, silent_s)
 
+    def has_host_answered(self, node: str) -> bool:
+        """Whether a member's address has just refused or taken a connection, so that its machine runs."""
+        asked = self._asked.get(node)
+        return asked is not None and asked.heard is not Heard.SILENCE and self._clock() - asked.began < _ANSWERS_LAST_S
+
     def lost(self, node: str, others: Collection[str], *, kubelet_silent: bool) -> bool:
         """Whether a member is gone though its lease may not have run out. others: the nodes that are configured
         beside it, whose reports alone count. kubelet_silent: its kubelet has answered before, and does not any more."""

@@ -46,7 +46,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.occupancy import Occupancy
 from hamgr.kube.pods import node_of
-from hamgr.kube.volumes import attached_pv, claims_of
+from hamgr.kube.volumes import attached_pv, claims_of, find_bound_pv
 
 T = TypeVar("T")
 OnChange = Callable[[Kind, str, Obj, "Obj | None"], None]
@@ -104,8 +104,10 @@ class Cache:
         window_s: int = _WINDOW_S,
         relist_s: float = _RELIST_S,
         label_selector: str = "",
+        keeps: Callable[[Obj], bool] = lambda _obj: True,
     ) -> None:
-        self.label_selector = label_selector
+        """keeps: which objects other than pods are of interest. One that was kept once is followed to its end."""
+        self.label_selector, self.keeps = label_selector, keeps
         self.census = Census()
         self._kube = kube
         self._clock = clock
@@ -185,7 +187,7 @@ class Cache:
 
     def find_pv(self, namespace: str, claim: str) -> Obj | None:
         """Return the PersistentVolume of a bound claim."""
-        return self.get(PV, ((self.get(PVC, claim, namespace) or {}).get("spec") or {}).get("volumeName") or "")
+        return find_bound_pv(self.get(PVC, claim, namespace), partial(self.get, PV))
 
     def last_seen(self, kind: Kind, name: str, namespace: str = "") -> Obj | None:
         """The last state that we saw of the object most recently deleted under that name, as far as we remember it."""
@@ -455,7 +457,9 @@ class _Reflector:
     def _keeps(self, obj: Obj) -> bool:
         """A pod that has lost our marks is followed to its end."""
         is_known = (namespace_of(obj), name_of(obj)) in self.objects
-        return self.kind is not POD or is_known or _is_marked(obj) or bool(claims_of(obj)) or is_attacher(obj)
+        if self.kind is not POD:
+            return is_known or self._cache.keeps(obj)
+        return is_known or _is_marked(obj) or bool(claims_of(obj)) or is_attacher(obj)
 
     def _list(self) -> None:
         asked_at = self._clock()

@@ -28,7 +28,8 @@ _DIAL_S = 1.0
 _AGAIN_S = 0.5
 _MOST_DIALS = 3  # to one kubelet at a time
 _THREADS = 32  # a silent kubelet holds two of them, and a zone has many
-_ACQUAINT_S = 60.0
+_ACQUAINT_S, _RETRY_S = 60.0, 5.0
+_CLOSED_S = 15.0  # a node that is well for so long after a failed dial has not crashed: its port is closed
 _FORGET_S = 5.0  # what was heard longer ago says nothing any more
 
 
@@ -49,11 +50,13 @@ class Contact:
 
     silent_for_s: for how long each dial has met silence; None: the last one has not, or no dial ever got through, so
     that something else may be in the way (a firewall between it and us). age_s: since the last dial has ended.
+    is_closed: the kubelet has never answered, or has stopped while its node was well. No answer is no evidence then.
     """
 
     answers: bool
     silent_for_s: float | None = None
     age_s: float = field(default=0.0, compare=False)
+    is_closed: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +66,8 @@ class _Known:
     heard_at: float = float("-inf")
     silent_since: float | None = None
     reached: bool = False  # a dial has got through to that host once
+    has_answered: bool = False
+    is_failing: bool = False  # the last dial was not answered, however long ago
 
 
 class Kubelets:
@@ -78,20 +83,37 @@ class Kubelets:
         """Called from a dialing thread when a kubelet stops answering."""
         self._lock = threading.Lock()
         self._known: dict[str, _Known] = {}
+        self._failing_while_well: dict[str, float] = {}  # since when
         self._dialing: Counter[str] = Counter()
         self._pool = ThreadPoolExecutor(_THREADS, thread_name_prefix="kubelet dial")
 
     def look(self, node: Mapping[str, Any]) -> Contact | None:
         """What is known of this Node object's kubelet, None when that is nothing; and have it asked again."""
         known, now = self._asked(node, _AGAIN_S), self._clock()
+        with self._lock:
+            self._failing_while_well.pop(name_of(node), None)
         if known.heard is None:
             return None
         since = known.silent_since if known.reached else None
-        return Contact(known.heard is Heard.ANSWER, None if since is None else now - since, now - known.heard_at)
+        silent_for_s = None if since is None else now - since
+        return Contact(known.heard is Heard.ANSWER, silent_for_s, now - known.heard_at, not known.has_answered)
 
     def get_to_know(self, node: Mapping[str, Any]) -> None:
         """Have a kubelet asked that is well, once in a while, so that its silence means something later on."""
-        self._asked(node, _ACQUAINT_S)
+        name = name_of(node)
+        with self._lock:
+            known = self._known.get(name, _Known(float("-inf")))
+            has_failed = known.has_answered and known.is_failing
+            if has_failed and name not in self._failing_while_well:
+                self._failing_while_well[name] = self._clock()
+            elif has_failed and self._clock() - self._failing_while_well[name] > _CLOSED_S:
+                self._known[name] = replace(known, reached=False, has_answered=False)
+        self._asked(node, _RETRY_S if has_failed else _ACQUAINT_S)
+
+    def list_closed(self) -> list[str]:
+        """Return the nodes whose kubelets were dialed and give no answer, as in `Contact.is_closed`."""
+        with self._lock:
+            return sorted(name for name, each in self._known.items() if each.is_failing and not each.has_answered)
 
     def has_reached(self, name: str) -> bool:
         """Whether a dial has ever got through to this node."""
@@ -104,7 +126,7 @@ class Kubelets:
         with self._lock:
             known = self._known.get(name, _Known(float("-inf")))
             if now - known.heard_at > _FORGET_S:
-                known = _Known(known.asked_at, reached=known.reached)
+                known = replace(known, heard=None, silent_since=None)
             if address and now - known.asked_at >= again_s and self._dialing[name] < _MOST_DIALS:
                 self._dialing[name] += 1
                 known = replace(known, asked_at=now)
@@ -129,7 +151,13 @@ class Kubelets:
             if heard is Heard.SILENCE:
                 since = began if known.silent_since is None else known.silent_since
             reached = known.reached or heard is not Heard.SILENCE
-            self._known[name] = _Known(known.asked_at, heard, self._clock(), since, reached)
+            is_answer = heard is Heard.ANSWER
+            if is_answer:
+                self._failing_while_well.pop(name, None)
+            has_answered = known.has_answered or is_answer
+            self._known[name] = _Known(
+                known.asked_at, heard, self._clock(), since, reached, has_answered, not is_answer
+            )
         if reached and since is not None and known.silent_since is None:
             self.on_silence()
 

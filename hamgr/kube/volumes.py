@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -148,16 +148,44 @@ def access_modes(storage: Mapping[str, Any] | None) -> list[str]:
     return list(((storage or {}).get("spec") or {}).get("accessModes") or ())
 
 
+def name_bound_volume(claim: Mapping[str, Any] | None) -> str:
+    """Return the PersistentVolume that a Bound claim names. Before that, `volumeName` is only its author's wish."""
+    if claim is None or (claim.get("status") or {}).get("phase") != "Bound":
+        return ""
+    return str(claim["spec"].get("volumeName") or "")
+
+
+def is_bound_to(pv: Mapping[str, Any], claim: Mapping[str, Any]) -> bool:
+    """Return whether the volume's claimRef names the claim. Kubernetes attaches and mounts it only then."""
+    reference = pv["spec"].get("claimRef") or {}
+    is_named = (reference.get("namespace"), reference.get("name")) == (namespace_of(claim), name_of(claim))
+    return is_named and reference.get("uid") in (None, "", uid_of(claim))
+
+
+def find_bound_pv(claim: Obj | None, read_pv: Callable[[str], Obj | None]) -> Obj | None:
+    """Return the claim's PersistentVolume, if the claim is bound and the volume agrees."""
+    pv = read_pv(name) if (name := name_bound_volume(claim)) else None
+    return pv if pv is not None and claim is not None and is_bound_to(pv, claim) else None
+
+
+def was_bound(claim: Mapping[str, Any] | None) -> bool:
+    """Return whether a pod may have mounted a disk through the claim."""
+    return ((claim or {}).get("status") or {}).get("phase") in ("Bound", "Lost")
+
+
 def resolve_claim(kube: Kube, namespace: str, claim: str) -> Volume:
     """The disk behind a claim. Raises NotFound, UnusableVolume (not bound, not CSI)."""
     pvc = kube.get(PVC.path(claim, namespace))
-    name = (pvc.get("spec") or {}).get("volumeName")
-    if not name or (pvc.get("status") or {}).get("phase") != "Bound":
+    if not (name := name_bound_volume(pvc)):
         phase = (pvc.get("status") or {}).get("phase") or "Pending"
         raise UnboundClaim(
             422, "UnusableVolume", f"claim {namespace}/{claim} is {phase}: no PersistentVolume is bound to it yet"
         )
-    return resolve_pv(kube, str(name))
+    if not is_bound_to(pv := kube.get(PV.path(name)), pvc):
+        raise UnusableVolume(
+            422, "UnusableVolume", f"PersistentVolume {name} is not bound to claim {namespace}/{claim}"
+        )
+    return attachable_volume_of(pv)
 
 
 def resolve_pv(kube: Kube, name: str) -> Volume:

@@ -1,4 +1,4 @@
-"""Deployments and StatefulSets that lend their pod template to hamgr."""
+"""Deployments and StatefulSets: which one a pod belongs to, and whether it lends its pod template to hamgr."""
 
 from __future__ import annotations
 
@@ -6,7 +6,17 @@ from collections.abc import Mapping
 from typing import Any
 
 from hamgr.kube.objects import ADOPTED_GATE as ADOPTED_GATE
-from hamgr.kube.objects import listed_in
+from hamgr.kube.objects import DEPLOYMENT, STATEFUL_SET, Kind, Obj, controller_of, labels_of, listed_in
+
+WORKLOAD_KINDS = (DEPLOYMENT, STATEFUL_SET)
+
+
+def find_parent(pod: Obj) -> tuple[Kind, str] | None:
+    """Return the pod's Deployment or StatefulSet. A ReplicaSet is named after its Deployment and a hash."""
+    owner, suffix = controller_of(pod), f"-{labels_of(pod).get('pod-template-hash')}"
+    if owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix):
+        return DEPLOYMENT, owner["name"].removesuffix(suffix)
+    return (STATEFUL_SET, owner["name"]) if owner.get("kind") == STATEFUL_SET.name else None
 
 
 def has_gate(pod: Mapping[str, Any]) -> bool:

@@ -9,7 +9,9 @@ from collections.abc import Iterator
 
 from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
-from hamgr.protection.workloads import WORDS, Workload, find_parent
+from hamgr.kube.takers import RECREATE, uses_rolling_update
+from hamgr.kube.workloads import find_parent
+from hamgr.protection.workloads import WORDS, Workload
 
 _LONG_DELAY_S = 10
 _SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe|centos/mariadb(?![\w-])")
@@ -35,9 +37,9 @@ def advise(workload: Workload) -> Iterator[Finding]:
 
 
 def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
-    if workload.kind is DEPLOYMENT and (workload.obj["spec"].get("strategy") or {}).get("type") != "Recreate":
+    if workload.kind is DEPLOYMENT and uses_rolling_update(workload.obj):
         problem = "uses RollingUpdate on one disk, so an upgrade can hang, or run two servers on the same files"
-        yield "rolling-update", problem, {"strategy": {"type": "Recreate", "rollingUpdate": None}}
+        yield "rolling-update", problem, RECREATE
     template = workload.template or (workload.pods[0] if workload.pods else {})
     for container in listed_in(template.get("spec") or {}, "containers"):
         for code, problem, change in _check_container(container):

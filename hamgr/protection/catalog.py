@@ -14,11 +14,9 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
-    DEPLOYMENT,
     POD,
     PV,
     PVC,
-    STATEFUL_SET,
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
@@ -26,17 +24,27 @@ from hamgr.kube.objects import (
     name_of,
     namespace_of,
 )
+from hamgr.kube.volumes import claims_of
+from hamgr.kube.workloads import WORKLOAD_KINDS
 from hamgr.protection.workloads import LABEL_PROTECT, Placement, Workload, list_parents, list_placements
 
-_CONTROLLERS = (DEPLOYMENT, STATEFUL_SET)
 _PROBE_S = 3600.0  # the main cache already tells whether the API server answers
 _FEW = 50
 _PAUSE_PER_WORKLOAD_S = 0.0003  # about six times what a join costs
 
 
 def make_label_cache(kube: Kube) -> Cache:
-    """This cache is separate, so that a hamgrd without the right to watch workloads still does everything else."""
-    return Cache(kube, kinds=_CONTROLLERS, probe_s=_PROBE_S, label_selector=LABEL_PROTECT)
+    """Watch the workloads that have the label or use a claim.
+
+    This cache is separate, so that a hamgrd without the right to watch workloads still does everything else.
+    """
+    return Cache(kube, kinds=WORKLOAD_KINDS, probe_s=_PROBE_S, keeps=_is_of_interest)
+
+
+def _is_of_interest(workload: Obj) -> bool:
+    spec = workload["spec"]
+    uses_claim = claims_of(spec.get("template") or {}) or spec.get("volumeClaimTemplates")
+    return LABEL_PROTECT in labels_of(workload) or bool(uses_claim)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +74,7 @@ class Catalog:
     @property
     def is_forbidden(self) -> bool:
         """Whether hamgrd lacks the right to see the labels of Deployments and StatefulSets."""
-        return any(isinstance(self._labelled.trouble(kind), Forbidden) for kind in _CONTROLLERS)
+        return any(isinstance(self._labelled.trouble(kind), Forbidden) for kind in WORKLOAD_KINDS)
 
     @property
     def is_complete(self) -> bool:
@@ -87,12 +95,16 @@ class Catalog:
         with self._lock:
             return self._objects.of(self._count_label_changes(), self._list_objects)
 
+    def list_claim_users(self, namespace: str | None = None) -> list[tuple[Kind, Obj]]:
+        """Return the Deployments and StatefulSets that could create a pod with a claim, protected or not."""
+        return [(kind, obj) for kind in WORKLOAD_KINDS for obj in self._labelled.list(kind, namespace)]
+
     def _count_label_changes(self) -> tuple[int, int]:
-        return self._labelled.changes(*_CONTROLLERS), self.cache.changes(PVC)
+        return self._labelled.changes(*WORKLOAD_KINDS), self.cache.changes(PVC)
 
     def _list_objects(self) -> list[tuple[Kind, Obj]]:
-        found = [(kind, obj) for kind in _CONTROLLERS for obj in self._labelled.list(kind)]
-        return found + [(PVC, claim) for claim in self.cache.list(PVC) if LABEL_PROTECT in labels_of(claim)]
+        found = (*self.list_claim_users(), *((PVC, claim) for claim in self.cache.list(PVC)))
+        return [(kind, obj) for kind, obj in found if LABEL_PROTECT in labels_of(obj)]
 
     def _read(self) -> _Index:
         with self._lock:

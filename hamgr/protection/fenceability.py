@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial, reduce
+from operator import or_
 
 from hamgr.api.codes import KEEP_POD, UNTIL_NOT_READY
 from hamgr.api.status import Finding
@@ -17,16 +18,18 @@ from hamgr.fencer.records import Protected
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.kube.affinity import is_tolerated
 from hamgr.kube.cache import Cache
+from hamgr.kube.contest_text import explain_contest
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.fit import Destinations, Forecast
-from hamgr.kube.nodes import FENCED
+from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     NODE,
     POD,
     PVC,
     STATEFUL_SET,
+    Kind,
     Obj,
     annotations_of,
     controller_of,
@@ -38,9 +41,10 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
-from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of
+from hamgr.kube.takers import ClaimWriters, Contest, has_started
+from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
 from hamgr.kube.workloads import is_adopted
-from hamgr.protection.replacement import report_destinations, report_waiting_pod
+from hamgr.protection.replacement import report_contest, report_destinations, report_waiting_pod
 from hamgr.protection.workloads import ANNOTATION_REPLICAS, Placement
 
 _MANAGED = "hamgr runs its pod. Run `hamgr release` first"
@@ -52,6 +56,7 @@ class Fenceability:
 
     admits_any_node: hamgr watches any other node as soon as it holds a protected disk.
     rehearsed: what the last dry runs and image pulls found, by workload.
+    list_claim_users: as in `Catalog`.
     """
 
     cache: Cache
@@ -60,6 +65,9 @@ class Fenceability:
     down: Collection[str] = ()
     admits_any_node: bool = False
     rehearsed: Mapping[str, Sequence[Finding]] = field(default_factory=dict)
+    health: provable.LevelHealth = provable.ALL_HEALTHY
+    list_claim_users: Callable[[], Iterable[tuple[Kind, Obj]]] = list
+    _writers: dict[str, ClaimWriters] = field(default_factory=dict, init=False, repr=False)
     _destinations: dict[tuple[str, str], Destinations] = field(default_factory=dict, init=False, repr=False)
 
     def list_power_levels(self, node: str) -> tuple[LevelConfig, ...]:
@@ -67,14 +75,25 @@ class Fenceability:
         levels = provable.list_automatic_levels(self.config, node)
         return tuple(each for each in levels if LEVELS[each.level].ends_all_pods)
 
-    def describe(self, placement: Placement) -> Protected | None:
-        """Return the placement as the fencer takes it, or None if no level may fence it."""
+    def explain_unfit_levels(self, node: str, unprovable: Sequence[Reason], *, is_protected: bool) -> list[Reason]:
+        return provable.explain_unfit_levels(
+            self.config, node, unprovable, is_protected=is_protected, health=self.health
+        )
+
+    def describe(self, placement: Placement, earlier: Iterable[Protected] = ()) -> Protected | None:
+        """Return the placement as the fencer takes it, or None if no level may fence it.
+
+        earlier: what the last fences took it for, which may have deleted its pods.
+        """
         if any(self.find_refusals(placement)):
             return None
         owners = {controller_of(pod).get("uid", "") for each in placement.workloads for pod in each.pods}
         rehearsed = (finding for each in placement.workloads for finding in self.rehearsed.get(each.id, ()))
         verdict = judge((*self.check_replacement(placement, placement.name), *rehearsed))
         is_given_up = all(map(is_terminating, placement.pods))
+        shared = Counter(self._read_writers(placement.namespace).count_sharers(placement.claims))
+        shared |= merge_sharers(earlier)
+        contest = self.find_contest(placement, shared)
         return Protected(
             name=placement.name,
             namespace=placement.namespace,
@@ -84,7 +103,37 @@ class Fenceability:
             unprovable=next(map(str, self.find_unprovable(placement)), ""),
             keep="" if is_given_up else verdict.explain_hold(KEEP_POD),
             wait=verdict.explain_hold(UNTIL_NOT_READY),
+            contested=explain_contest(contest) if contest else "",
+            shared=dict(shared),
+            dead_nodes=self._list_dead_nodes(placement),
         )
+
+    def find_contest(self, placement: Placement, shared: Mapping[str, int]) -> Contest | None:
+        """Return a claim on which a fence of the placement would start a second server. shared: as in `Protected`."""
+        writers = self._read_writers(placement.namespace)
+        return writers.find_contest(placement.claims, placement.node, self._list_dead_nodes(placement), shared)
+
+    def _read_writers(self, namespace: str) -> ClaimWriters:
+        if namespace not in self._writers:
+            pods, workloads = self._by_namespace
+            read_claim = partial(self.cache.get, PVC, namespace=namespace)
+            self._writers[namespace] = ClaimWriters(namespace, pods[namespace], workloads[namespace], read_claim)
+        return self._writers[namespace]
+
+    @cached_property
+    def _by_namespace(self) -> tuple[Mapping[str, list[Obj]], Mapping[str, list[tuple[Kind, Obj]]]]:
+        pods, workloads = defaultdict(list), defaultdict(list)
+        for pod in self._unfinished:
+            pods[namespace_of(pod)].append(pod)
+        for kind, obj in self.list_claim_users():
+            workloads[namespace_of(obj)].append((kind, obj))
+        return pods, workloads
+
+    def _list_dead_nodes(self, placement: Placement) -> tuple[str, ...]:
+        """Return the other nodes on which no kubelet would start or stop a user of its claims."""
+        used = {node_of(pod) for claim in placement.claims for pod in self.list_users(placement.namespace, claim)}
+        others = sorted(used - {"", placement.node})
+        return tuple(node for node in others if node in self.down or not ready(self.cache.get(NODE, node) or {}))
 
     @cached_property
     def forecast(self) -> Forecast:
@@ -104,7 +153,11 @@ class Fenceability:
         """Yield what would keep its replacement from getting a node or the disks. name: the workload to report."""
         if placement.pods or not placement.node:
             yield from report_destinations(name, placement.node, self.find_destinations(placement))
-        own = self._list_own(placement)
+        own, contest = set(self._list_own(placement)), self.find_contest(placement, {})
+        if contest is not None:
+            own.update(uid_of(pod) for taker in contest.takers for pod in taker.pods)
+            if any(map(has_started, placement.pods)):  # during a failover, only the fence knows who shared the disk
+                yield report_contest(name, placement.node, explain_contest(contest))
         for claim, pv in placement.find_volumes(self.cache).items() if placement.pods else ():
             for pod in () if explain_multi_attach(pv) else self.list_users(placement.namespace, claim):
                 is_waiting = node_of(pod) != placement.node and not (has_run(pod) or is_terminating(pod))
@@ -162,7 +215,11 @@ class Fenceability:
         yield from self._check_claims(placement)
 
     def _check_claims(self, placement: Placement) -> Iterator[str]:
-        for claim, pv in placement.find_volumes(self.cache).items():
+        volumes = placement.find_volumes(self.cache)
+        for claim in sorted(placement.claims.difference(volumes)):
+            if was_bound(self.cache.get(PVC, claim, placement.namespace)):
+                yield f"claim {claim} has lost its PersistentVolume, so no other pod could mount it"
+        for claim, pv in volumes.items():
             if is_terminating(self.cache.get(PVC, claim, placement.namespace) or pv):
                 yield f"claim {claim} is being deleted, and its disk would be destroyed with the pod"
             if pv["spec"].keys() & {"local", "hostPath"}:
@@ -180,6 +237,10 @@ class Fenceability:
             yield from provable.check_pod(self.cache, pod, self.config.drivers)
         for claim in sorted(placement.claims.difference(*map(claims_of, pods))):
             yield from provable.check_unused_claim(self.cache, placement.namespace, claim, self.config.drivers)
+
+
+def merge_sharers(targets: Iterable[Protected]) -> Counter[str]:
+    return reduce(or_, (Counter(each.shared) for each in targets), Counter[str]())
 
 
 def _check_pods(placement: Placement) -> Iterator[str]:

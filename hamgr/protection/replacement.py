@@ -29,6 +29,10 @@ def report_destinations(name: str, node: str, found: Destinations) -> Iterator[F
         yield Finding("no-second-node", text, resource=name, node=node)
 
 
+def report_contest(name: str, node: str, why: str) -> Finding:
+    return Finding("disk-contested", f"{name} cannot fail over: {why}", resource=name, node=node)
+
+
 def report_waiting_pod(name: str, node: str, pod: Obj, claim: str) -> Finding:
     """Report another owner's pod that waits for the disk. Kubernetes may give it the disk in a failover."""
     owner = controller_of(pod)

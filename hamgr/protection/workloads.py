@@ -17,8 +17,6 @@ from hamgr.kube.objects import (
     VOLUME_ATTACHMENT,
     Kind,
     Obj,
-    controller_of,
-    labels_of,
     listed_in,
     name_of,
     namespace_of,
@@ -26,6 +24,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
+from hamgr.kube.workloads import find_parent as find_parent
 
 LABEL_PROTECT = "hamgr.io/protect"
 PROTECTED = {LABEL_PROTECT: "true"}
@@ -47,14 +46,6 @@ def parse_reference(reference: str) -> tuple[str, Kind, str]:
 
 def format_id(namespace: str, kind: Kind, name: str) -> str:
     return f"{namespace}/{WORDS[kind]}/{name}"
-
-
-def find_parent(pod: Obj) -> tuple[Kind, str] | None:
-    """Return the pod's Deployment or StatefulSet. A ReplicaSet is named after its Deployment and a hash."""
-    owner, suffix = controller_of(pod), f"-{labels_of(pod).get('pod-template-hash')}"
-    if owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix):
-        return DEPLOYMENT, owner["name"].removesuffix(suffix)
-    return (STATEFUL_SET, owner["name"]) if owner.get("kind") == STATEFUL_SET.name else None
 
 
 def list_parents(pod: Obj) -> list[tuple[Kind, str]]:

@@ -93,16 +93,17 @@ class Disks:
         disks = self.of(cib, cache)
         pods, pvs, attachments = (cache.list(kind) if disks else [] for kind in (POD, PV, VOLUME_ATTACHMENT))
         foreign = [pod for pod, _ in findings.foreign_pods(pods, disks, self._cluster_name)]
-        for name in self._list_holders(cib) if foreign or any(findings.doomed_disks(disks)) else ():
+        has_obstacle = foreign or any(findings.doomed_disks(disks)) or any(findings.attached_twice(disks, attachments))
+        for name in self._list_holders(cib) if has_obstacle else ():
             own = self.of(cib, cache, (name,))
-            found = (*findings.doomed_disks(own), *findings.foreign_users(foreign, own, self._cluster_name))
+            found = [*findings.doomed_disks(own), *findings.foreign_users(foreign, own, self._cluster_name)]
+            found += findings.attached_twice(own, attachments)
             yield from (replace(each, resource=name) for each in found)
         lent_by = lenders(cib)
         yield from findings.busy_workloads(lent_by, self._workloads.known())
         yield from findings.missing_workloads(lent_by, self._workloads.missing())
         yield from findings.misfit_templates(self.misfits)
         yield from findings.doubled_disks(disks, pvs)
-        yield from findings.attached_twice(disks, attachments)
         yield from findings.shared_disk_findings(self.shared(cib))
 
     def _list_holders(self, cib: Cib) -> list[str]:
@@ -209,8 +210,7 @@ class Disks:
         found: dict[Claim, tuple[Obj | None, Obj | None]] = {}
         for namespace, name in (*used, *more):
             pvc = cache.get(PVC, name, namespace)
-            volume = str(((pvc or {}).get("spec") or {}).get("volumeName") or "")
-            found[namespace, name] = (pvc, cache.get(PV, volume) if volume else None)
+            found[namespace, name] = (pvc, cache.find_pv(namespace, name))
         return found
 
 

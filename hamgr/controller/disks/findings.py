@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 
 from hamgr.api.status import CRITICAL, WARNING, Finding
 from hamgr.cib.instances import number_of
@@ -56,7 +57,10 @@ def check_protected_disks(facts: Facts) -> Iterator[Finding]:
     }
     if disks:
         yield from doubled_disks(disks, cache.list(PV))
-        yield from attached_twice(disks, cache.list(VOLUME_ATTACHMENT))
+        attachments = cache.list(VOLUME_ATTACHMENT)
+        for subject in facts.protected if any(attached_twice(disks, attachments)) else ():
+            own = {(subject.namespace, claim): disks[subject.namespace, claim] for claim in subject.volumes}
+            yield from (replace(each, resource=subject.id) for each in attached_twice(own, attachments))
         yield from reclaim_policies(disks)
 
 

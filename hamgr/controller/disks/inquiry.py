@@ -21,7 +21,7 @@ from hamgr.controller.disks.workloads import KINDS
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import PV, PVC, Obj
-from hamgr.kube.volumes import access_modes
+from hamgr.kube.volumes import access_modes, find_bound_pv
 
 
 def look(kube: Kube, cib: Cib, agents: Agents) -> DiskFindings:
@@ -65,8 +65,7 @@ def _disk(kube: Kube, claim: Claim, resource: str, notes: list[str]) -> tuple[Ob
     except NotFound:
         notes.append(f"claim {namespace}/{name} does not exist: {resource} waits for it")
         return None, None
-    volume = str((pvc.get("spec") or {}).get("volumeName") or "")
     try:
-        return pvc, kube.get(PV.path(volume)) if volume else None
+        return pvc, find_bound_pv(pvc, lambda volume: kube.get(PV.path(volume)))
     except NotFound:
         return pvc, None

@@ -12,7 +12,7 @@ from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
 from hamgr.kube.csi_sources import csi_source
-from hamgr.kube.objects import PV, PVC, Obj, is_terminating, uid_of
+from hamgr.kube.objects import Obj, is_terminating, uid_of
 from hamgr.kube.volumes import attachment_of
 from hamgr.planner.fence_cost import describe_slow_storage
 
@@ -77,5 +77,4 @@ class DiskTiming:
 
 
 def _find_driver(cache: Cache, namespace: str, claim: str) -> str:
-    volume = ((cache.get(PVC, claim, namespace) or {}).get("spec") or {}).get("volumeName") or ""
-    return str(csi_source(cache.get(PV, volume) or {}).get("driver") or "")
+    return str(csi_source(cache.find_pv(namespace, claim) or {}).get("driver") or "")

@@ -2,25 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.controller.parts import Parts
 
 
 class DeviceReports:
     """Used by the control thread alone."""
 
-    def __init__(self, fences: Fences, recorder: EventRecorder, now: Callable[[], float]) -> None:
-        """now: seconds since the epoch."""
+    def __init__(self, fences: Fences, parts: Parts) -> None:
         self._fences = fences
-        self._recorder = recorder
-        self._now = now
+        self._recorder = parts.recorder
+        self._now = parts.now
+        self._tested = parts.tested_devices
         self._sick: dict[str, str] = {}  # devices that do not work, as was told
 
     def advance(self) -> None:
         """Have the devices asked when it is time, and tell what has changed."""
         self._fences.look_at_devices()
+        self._tested.update(self._fences.tested_devices)
         sick = self._fences.sick_devices()
         for name in sick.keys() - self._sick.keys():
             self._recorder.emit("fence_device", sick[name], level="error", device=name)

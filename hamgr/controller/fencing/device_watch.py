@@ -9,6 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import structlog
 
+from hamgr.fencer.devices.health import DeviceHealth
+
 EVERY_S = 180.0
 
 log = structlog.get_logger(__name__)
@@ -17,14 +19,16 @@ log = structlog.get_logger(__name__)
 class DeviceWatch:
     """Monitors the registered devices of one configuration. `look` is for the control thread."""
 
-    def __init__(self, monitor: Callable[[], dict[str, str]], clock: Callable[[], float] = time.monotonic) -> None:
-        """`monitor`: device to what is wrong with it, empty when nothing is; it blocks."""
+    def __init__(
+        self, monitor: Callable[[], dict[str, DeviceHealth]], clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        """`monitor`: tests each device; it blocks."""
         self._monitor = monitor
         self._clock = clock
         self._lock = threading.Lock()
         self._asked_at = float("-inf")
         self._running = False
-        self._found: dict[str, str] = {}
+        self._found: dict[str, DeviceHealth] = {}
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="fence devices")
 
     def look(self) -> None:
@@ -35,29 +39,31 @@ class DeviceWatch:
             self._asked_at, self._running = self._clock(), True
         self._pool.submit(self._ask)
 
-    def found(self) -> dict[str, str]:
-        """Device to what was wrong with it when last asked."""
+    def found(self) -> dict[str, DeviceHealth]:
+        """The last test of each device."""
         with self._lock:
             return dict(self._found)
+
+    def note(self, name: str, health: DeviceHealth) -> None:
+        """Take the result of a test. From any thread."""
+        with self._lock:
+            before, self._found[name] = self._found.get(name), health
+        if (text := health.explain_trouble()) == (before.explain_trouble() if before else ""):
+            return
+        if text:
+            log.error("fence_device_failed", device=name, error=text)
+        else:
+            log.info("fence_device_works", device=name)
 
     def close(self) -> None:
         """End the asking."""
         self._pool.shutdown(wait=False, cancel_futures=True)
 
     def _ask(self) -> None:
-        found: dict[str, str] | None = None
         try:
-            found = self._monitor()
+            for name, health in self._monitor().items():
+                self.note(name, health)
         except Exception:
             log.exception("fence_devices_not_monitored")
         with self._lock:
             self._running = False
-            if found is None:
-                return
-            news = {name: text for name, text in found.items() if text != self._found.get(name, "")}
-            self._found = found
-        for name, text in news.items():
-            if text:
-                log.error("fence_device_failed", device=name, error=text)
-            else:
-                log.info("fence_device_works", device=name)

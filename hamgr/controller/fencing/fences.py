@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, Protocol
 
 import structlog
@@ -17,6 +18,7 @@ from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.fencing.device_watch import DeviceWatch
 from hamgr.controller.nodes.rejoin import Rejoin
 from hamgr.fencer.devices.cloud import CLOUD
+from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.history import surplus
 from hamgr.fencer.level_table import LEVELS
 from hamgr.fencer.levels import manual, stop
@@ -110,6 +112,7 @@ class Fences:
         self._describe = describe
         self._boots = boots
         self._config = FencingConfig()
+        self._nodes: tuple[str, ...] = ()
         self._unusable: list[str] = []
         self._device_watch: DeviceWatch | None = None
         self._changed: dict[str, float] = {}
@@ -118,6 +121,7 @@ class Fences:
     def configure(self, fencing: Fencing, nodes: Mapping[str, Mapping[str, str]], namespace: str = "default") -> None:
         """Take over the cluster file's levels and devices. nodes: name to node attributes; namespace: of Secrets."""
         config, self._unusable = fencing_config(fencing, nodes, namespace)
+        self._nodes = tuple(nodes)
         if config != self._config or not self._fencers:
             self._config = config
             if not self.running:  # each change of the node set makes a fencer; its idle threads end with it
@@ -143,7 +147,18 @@ class Fences:
     def _watch_devices(self) -> None:
         if self._device_watch is not None:
             self._device_watch.close()
-        self._device_watch = DeviceWatch(self._fencer.monitor_devices) if self._config.devices else None
+        self._device_watch = (
+            DeviceWatch(partial(self._test_devices, self._fencer, self._config)) if self._config.devices else None
+        )
+
+    def _test_devices(self, fencer: FencerPort, config: FencingConfig) -> dict[str, DeviceHealth]:
+        """A device may pass its own `monitor` and still find no machine, so it is also asked about each node."""
+        troubles, found = fencer.monitor_devices(), {}
+        for name, device in config.devices.items():
+            trouble = troubles.get(name, "")
+            users = [node for node in self._nodes if any(name in level.devices for level in config.levels_for(node))]
+            found[name] = DeviceHealth(device, trouble, {} if trouble else fencer.device_states(name, users))
+        return found
 
     def look_at_devices(self) -> None:
         """Have the devices monitored, every few minutes."""
@@ -156,8 +171,12 @@ class Fences:
 
     def sick_devices(self) -> dict[str, str]:
         """The devices that did not work when they were last asked: what is wrong with each, for which nodes it is."""
-        found = {} if self._device_watch is None else self._device_watch.found()
-        return {name: self._sick(name, text) for name, text in found.items() if text}
+        troubles = {name: health.explain_trouble() for name, health in self.tested_devices.items()}
+        return {name: self._sick(name, text) for name, text in troubles.items() if text}
+
+    @property
+    def tested_devices(self) -> dict[str, DeviceHealth]:
+        return {} if self._device_watch is None else self._device_watch.found()
 
     def _sick(self, name: str, text: str) -> str:
         users = [entry.nodes for entry in self._config.topology if any(name in level.devices for level in entry.levels)]
@@ -171,8 +190,11 @@ class Fences:
 
     def device_test(self, name: str, nodes: Iterable[str]) -> dict[str, Any]:
         """Whether a device works and what it says of nodes. Asks the device: not for the control thread."""
-        trouble = self._fencer.monitor_device(name)
-        return {"device": name, "trouble": trouble, "states": self._fencer.device_states(name, nodes)}
+        fencer, config, watch = self._fencer, self._config.devices[name], self._device_watch
+        health = DeviceHealth(config, fencer.monitor_device(name), fencer.device_states(name, nodes))
+        if watch is not None:
+            watch.note(name, health)
+        return {"device": name, "trouble": health.explain_trouble(), "states": health.states}
 
     @property
     def _fencer(self) -> FencerPort:

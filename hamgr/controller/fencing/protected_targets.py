@@ -12,14 +12,19 @@ from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.parts import Parts
 from hamgr.fencer.records import Protected
 from hamgr.kube.cache import Cache
+from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability
 
 
-def make_judge(cache: Cache, file: ClusterFile, cib: Cib) -> Fenceability:
+def make_judge(cache: Cache, file: ClusterFile, cib: Cib, catalog: Catalog | None = None) -> Fenceability:
     """Return the judge for a cluster file, which need not be applied."""
     nodes = {node.name: attributes_of(node) for node in cib.nodes}
     return Fenceability(
-        cache, fencing_config(file.fencing, nodes)[0], tuple(nodes), admits_any_node=file.admits_any_node
+        cache,
+        fencing_config(file.fencing, nodes)[0],
+        tuple(nodes),
+        admits_any_node=file.admits_any_node,
+        list_claim_users=catalog.list_claim_users if catalog else list,
     )
 
 
@@ -27,7 +32,7 @@ def make_current_judge(parts: Parts, cache: Cache) -> Fenceability:
     cluster = parts.cluster
     assert cluster.file is not None
     down = [node for node in cluster.nodes if parts.cluster_state.membership(node) not in UP]
-    judge = make_judge(cache, cluster.file, cluster.cib())
+    judge = make_judge(cache, cluster.file, cluster.cib(), parts.catalog)
     return replace(judge, nodes=cluster.nodes, down=down, rehearsed=parts.rehearsed)
 
 

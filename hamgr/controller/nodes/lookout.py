@@ -24,10 +24,15 @@ class Lookout:
         self._to_dial: list[str] = []
 
     def dial_kubelets(self) -> None:
-        """Dial a few kubelets that never answered this daemon. Silence counts only after an answer."""
+        """Dial a few kubelets of peers, or that never answered this daemon. Silence counts only after an answer."""
         if self._kubelets is None:
             return
-        names = self._to_dial or [name for name in self._hearing.list_members() if not self._kubelets.has_reached(name)]
+        hearing, kubelets = self._hearing, self._kubelets
+        names = self._to_dial or [
+            name
+            for name in hearing.list_members().difference(hearing.suspects())
+            if not (hearing.is_distant(name) and kubelets.has_reached(name))
+        ]
         self._to_dial = names[_DIALS_PER_ROUND:]
         for node in filter(None, map(self._find_node, names[:_DIALS_PER_ROUND])):
             self._kubelets.get_to_know(node)

@@ -323,9 +323,14 @@ class NodeObservations:
             lease_age_s=lease_age_s,
             answers=contact is not None and contact.answers,
             silent_s=None if contact is None else contact.silent_for_s,
+            is_port_closed=contact is not None
+            and (contact.is_closed or (unreachable and self._has_host_answered(node))),
             heard=late_s is not None and heard_s is not None and heard_s < min(late_s, _HEARD_FOR_S),
             renewed=renewed,
         )
+
+    def _has_host_answered(self, node: str) -> bool:
+        return self._notice is not None and self._notice.has_host_answered(node)
 
     def _recall_deleted(self, node: str) -> Mapping[str, Any] | None:
         """Return the last state of a deleted Node, whose kubelet may still answer, unless its address is reused."""
@@ -334,6 +339,11 @@ class NodeObservations:
         address = kube_nodes.internal_address(last)
         is_reused = any(kube_nodes.internal_address(other) == address for other in self._cache.list(NODE))
         return last if address and not is_reused else None
+
+    def list_closed_kubelets(self) -> list[str]:
+        """Return the Ready nodes whose kubelets' port this daemon cannot reach."""
+        closed = () if self._kubelets is None else self._kubelets.list_closed()
+        return [node for node in closed if node in self.read_nodes().ready]
 
     def can_judge(self, node: str) -> bool:
         """Whether a node's silence would mean anything. A virtual node is Ready without ever having a Lease."""

@@ -10,7 +10,7 @@ from typing import Any
 import structlog
 
 from hamgr.api.incident import text_of
-from hamgr.api.status import FailoverStatus
+from hamgr.api.status import FailoverStatus, Finding
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.disk_mover import DiskMover
@@ -20,13 +20,14 @@ from hamgr.controller.protection.holders import Holders, Loss, list_dead_nodes
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.outage_start import find_outage_start
-from hamgr.controller.protection.steps import choose_step
+from hamgr.controller.protection.steps import Phase, choose_step
 from hamgr.controller.protection.view import FailoverView, is_serving
-from hamgr.fencer.records import FenceRecord
+from hamgr.fencer.records import FenceRecord, Protected
 from hamgr.kube.objects import NODE, POD, Obj, listed_in, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
+from hamgr.protection.replacement import report_contest
 from hamgr.protection.workloads import Workload
 
 _PAUSE_PER_WORK = 4  # so that hundreds of failovers leave most of the control thread to the fences
@@ -129,6 +130,8 @@ class Failovers:
             trouble=self._mover.get_error(failover),
         )
         step = choose_step(facts)
+        if step.disk_actions and facts.may_attach and holders.is_contested(failover, workload):
+            step = choose_step(replace(facts, may_attach=False))
         self._next_pods[failover.workload, failover.source] = facts.pod if failover.is_down else None
         failover.enter(step, now)
         if failover.is_down:
@@ -194,7 +197,15 @@ class Failovers:
             return failover.source, FailoverStatus(str(step.phase), step.reason, text_of(failover.phase_since))
 
         running = {name: [describe(each) for each in own if each.is_down] for name, own in self._open.items()}
-        return FailoverView(list_dead_nodes(self._parts, self._leader), running, dict(self._journal.last))
+        contests = tuple(filter(None, (_report_contest(each) for own in self._open.values() for each in own)))
+        return FailoverView(list_dead_nodes(self._parts, self._leader), running, dict(self._journal.last), contests)
+
+
+def _report_contest(failover: Failover) -> Finding | None:
+    _, node, target = failover.judged
+    if failover.is_down and failover.step.phase is Phase.WAITING and isinstance(target, Protected) and target.contested:
+        return report_contest(failover.workload, node, target.contested)
+    return None
 
 
 def _has_released(record: FenceRecord, claims: Collection[str]) -> bool:

@@ -23,15 +23,15 @@ from hamgr.kube.nodes import condition, ready
 from hamgr.kube.objects import name_of
 from hamgr.kube.pods import is_ready
 from hamgr.protection.catalog import Catalog
-from hamgr.protection.fenceability import Fenceability
-from hamgr.protection.workloads import Placement
+from hamgr.protection.fenceability import Fenceability, merge_sharers
+from hamgr.protection.workloads import Placement, Workload
 
 _FIRST_PAUSE_S = 2.0  # by then the watches show what the last fence has deleted
 _LONGEST_PAUSE_S = 30.0
 _STALLED_S = 3.0  # for so long the fence of a node may be held up by others before a workload gets its own
 _JUDGE_EVERY_S = 1.0
 _STRANDED = "stranded"
-_DECISIONS = ("cannot-start", "until-not-ready", "node-returned")  # skips that are no errors, and are judged anew
+_DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-contested")  # skips that are judged anew
 
 
 class Loss(Enum):
@@ -118,7 +118,7 @@ class Holders:
         if isinstance(target := self._find_target(failover, placement), str):
             return replace(holder, hold=target)
         is_node_ready = bool(ready(self._parts.observations.node_object(node) or {}))
-        if placement.pods and (held := explain_hold(target, node, is_node_ready)):
+        if held := explain_hold(target, node, is_node_ready, may_keep_pod=bool(placement.pods)):
             return replace(holder, hold=str(held))
         fence, refusal = self._choose_fence(placement, here), self._ask_guard(node)
         if refusal is not None and refusal.code != "fences-failed":
@@ -147,9 +147,20 @@ class Holders:
         """Return the workload as the fencer takes it, or why no fence may take it."""
         at, node, target = failover.judged
         if node != placement.node or not 0 <= self._parts.clock() - at < _JUDGE_EVERY_S:
-            target = self._judge.describe(placement) or "; ".join(self._judge.find_refusals(placement))
+            described = self._judge.describe(placement, self._list_earlier_targets(failover))
+            target = described or "; ".join(self._judge.find_refusals(placement))
             failover.judged = self._parts.clock(), placement.node, target
         return target
+
+    def _list_earlier_targets(self, failover: Failover) -> list[Protected]:
+        recent = (record for record in self.records if failover.is_recent(record))
+        return [each for record in recent for each in record.target.protected if each.name == failover.workload]
+
+    def is_contested(self, failover: Failover, workload: Workload) -> bool:
+        """Return whether several pods would start on a disk that its fence has freed."""
+        shared = merge_sharers(self._list_earlier_targets(failover))
+        freed = Placement((workload,), failover.source, frozenset(failover.claims))
+        return self._judge.find_contest(freed, shared) is not None
 
     def _ask_guard(self, node: str) -> Reason | None:
         if node not in self._refusals:

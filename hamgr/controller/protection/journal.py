@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any
 
-from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
+from hamgr.api.events import TWO_SERVERS, WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
 from hamgr.controller.parts import Parts
@@ -73,6 +73,10 @@ class Journal:
         self._remember(name, self._parts.now(), source, node)
         if workload is not None:
             self._publish(workload, note)
+
+    def record_overlap(self, workload: Workload, text: str) -> None:
+        self._parts.recorder.emit(TWO_SERVERS, text, level="error", resource=workload.id)
+        self._publish(workload, Note("TwoServersOnOneDisk", text))
 
     def _remember(self, workload: str, at: float, source: str, node: str) -> None:
         if node not in ("", source):

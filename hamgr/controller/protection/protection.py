@@ -16,6 +16,7 @@ from hamgr.controller.protection.disk_mover import DiskMover
 from hamgr.controller.protection.failovers import Failovers
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
+from hamgr.controller.protection.overlaps import Overlaps
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.view import FailoverView
 from hamgr.kube.nodes import FENCED
@@ -37,6 +38,7 @@ class Protection:
         background.chores.append(reports)
         mover = DiskMover(background.kube, catalog.cache, parts.clock)
         self.failovers = Failovers(parts, leader, catalog, journal, mover, reports)
+        self._overlaps = Overlaps(catalog, journal)
         self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
         self._names: set[str] = set()
 
@@ -56,6 +58,7 @@ class Protection:
             return False
         self._sweeper.advance(self._fences.records)
         has_changed = self._parts.cluster.file is not None and self.failovers.advance()
+        has_changed |= self._overlaps.advance()
         self._images.pull_for_replacements(self.failovers.list_waiting_pods())
         workloads = self._catalog.list_workloads()
         before, self._names = self._names, self._known.of((workloads,), lambda: {each.id for each in workloads})
@@ -64,14 +67,13 @@ class Protection:
     def prepare_status(self) -> Callable[[StatusDoc], StatusDoc]:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
-        return partial(self._add_to, workloads, self.failovers.take_view(), list(self._report_taints()))
+        found = [*self._overlaps.findings, *self._report_taints()]
+        return partial(self._add_to, workloads, self.failovers.take_view(), found)
 
-    def _add_to(
-        self, workloads: list[Workload], view: FailoverView, taints: list[Finding], doc: StatusDoc
-    ) -> StatusDoc:
+    def _add_to(self, workloads: list[Workload], view: FailoverView, found: list[Finding], doc: StatusDoc) -> StatusDoc:
         outages = (finding for each in workloads for finding in view.list_findings(each, self._catalog.cache))
         protected = tuple(self._summarize(each, view) for each in workloads)
-        return replace(doc, protected=protected, findings=(*taints, *outages, *doc.findings))
+        return replace(doc, protected=protected, findings=(*found, *outages, *view.contests, *doc.findings))
 
     def _summarize(self, workload: Workload, view: FailoverView) -> WorkloadStatus:
         return WorkloadStatus(

@@ -21,11 +21,15 @@ def is_serving(pod: Obj, dead_nodes: frozenset[str]) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class FailoverView:
-    """running: by workload, each lost node with the state of its failover. last: the last finished one."""
+    """running: by workload, each lost node with the state of its failover. last: the last finished one.
+
+    contests: of the failovers that wait because several pods could take a disk.
+    """
 
     dead_nodes: frozenset[str]
     running: Mapping[str, Sequence[tuple[str, FailoverStatus]]]
     last: Mapping[str, FailoverStatus]
+    contests: Sequence[Finding] = ()
 
     def is_serving(self, pod: Obj) -> bool:
         return is_serving(pod, self.dead_nodes)

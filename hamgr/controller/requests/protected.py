@@ -49,6 +49,8 @@ def _make_target(parts: Parts, catalog: Catalog, placement: Placement) -> Target
     judge, node = make_current_judge(parts, catalog.cache), placement.node
     if (protected := judge.describe(placement)) is None:
         raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
+    if protected.contested:
+        raise Refusal(f"cannot fence {placement.name}: {protected.contested}", Exit.ERROR)
     users = (pod for pod in placement.pods if placement.claims.intersection(claims_of(pod)))
     return replace(
         node_target(node, (), (), (), parts.observations),

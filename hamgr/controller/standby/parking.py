@@ -51,7 +51,6 @@ from hamgr.kube.objects import (
     LABEL_RESOURCE,
     NODE,
     POD,
-    PV,
     PVC,
     VOLUME_ATTACHMENT,
     Obj,
@@ -151,8 +150,7 @@ def _serves(pod: Mapping[str, Any]) -> bool:
 def _disks(pod: Mapping[str, Any], cache: Cache) -> Iterator[Volume | None]:
     """What stands behind each claim of a pod; None: it is not known, or no CSI volume."""
     for claim in claims_of(pod):
-        pvc = cache.get(PVC, claim, namespace_of(pod)) or {}
-        pv = cache.get(PV, str((pvc.get("spec") or {}).get("volumeName") or ""))
+        pv = cache.find_pv(namespace_of(pod), claim)
         try:
             yield None if pv is None else volume_of(pv)
         except UnusableVolume:

@@ -11,9 +11,11 @@ from hamgr.cluster.pod_specs import Source
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.controller.background import Background
 from hamgr.controller.deps import ControllerDeps
+from hamgr.controller.fencing.level_health import assess_levels
 from hamgr.controller.fencing.protected_targets import make_judge
 from hamgr.controller.parts import Parts
 from hamgr.doctor.facts import DaemonFacts, Facts, Survey
+from hamgr.fencer.provable import LevelHealth
 from hamgr.kube.objects import Obj
 
 _SILENT_S = 10.0  # a crashed node is no member any more by then
@@ -27,6 +29,7 @@ class LeaderView:
     daemons: DaemonFacts
     down: Collection[str]
     lent: Mapping[Source, Obj]
+    health: LevelHealth
 
     @classmethod
     def take(cls, parts: Parts, deps: ControllerDeps, background: Background) -> LeaderView:
@@ -37,10 +40,16 @@ class LeaderView:
             node for node in members if notice and notice.measure_process_silence_s(node, members[node].id) > _SILENT_S
         ]
         daemons = DaemonFacts(
-            tuple(members), unheard, len(config.endpoints), etcd=config, etcd_down=background.etcd.down, silent=silent
+            tuple(members),
+            unheard,
+            len(config.endpoints),
+            etcd=config,
+            etcd_down=background.etcd.down,
+            silent=silent,
+            closed_kubelets=parts.observations.list_closed_kubelets(),
         )
         down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
-        return cls(deps, daemons, down, background.workloads.known())
+        return cls(deps, daemons, down, background.workloads.known(), assess_levels(parts))
 
     def collect_facts(self, file: ClusterFile, cib: Cib, survey: Survey) -> Facts:
         """Add the watch cache, which there must be."""
@@ -50,7 +59,7 @@ class LeaderView:
             **vars(self.daemons),
             file=file,
             cib=cib,
-            judge=replace(make_judge(cache, file, cib), down=self.down),
+            judge=replace(make_judge(cache, file, cib, catalog), down=self.down, health=self.health),
             workloads=self.lent,
             survey=survey,
             protected_workloads=catalog.list_workloads() if catalog else (),

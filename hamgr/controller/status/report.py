@@ -21,6 +21,7 @@ from hamgr.cluster.node_rules import CLOSED, EVACUATED, NO_DRIVER, NO_FENCE, SHA
 from hamgr.cluster.pins import list_pins
 from hamgr.cluster.runnable import find_misused_units
 from hamgr.controller.apart import Submit
+from hamgr.controller.fencing.level_health import report_unfenceable_hosts
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.status.checkup import Checkup
@@ -107,6 +108,7 @@ class Reporter:
         self._refusals = leader.refusals
         self._held_fences = leader.held_fences
         self._leaving_nodes = leader.leaving_nodes
+        self._parts = parts
         self._leadership = leadership
         self._cache = cache
         self._disks = leader.disks
@@ -398,6 +400,7 @@ class Reporter:
         yield from self._held_fencing()
         for text in self._fences.device_troubles():
             yield Finding("fence-device", text)
+        yield from () if idle else report_unfenceable_hosts(self._parts, self._fences.config)
         yield from self._fence_cleanup()
         yield from self._kept_back()
         yield from self._nodes_that_leave()

@@ -13,6 +13,7 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
+from fixtures.bound_claims import refer_to
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
@@ -197,7 +198,7 @@ def test_a_claim_that_waits_for_its_first_consumer_is_bound_for_this_node(
     claim = world.kube.get(PVC.path("fresh", "default"))
     assert annotations_of(claim)["volume.kubernetes.io/selected-node"] == "n2"
     csi = {"driver": "disk.x", "volumeHandle": "h"}
-    pv = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "csi": csi}
+    pv = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "csi": csi, **refer_to("fresh")}
     world.kube.post(PV.collection(), {"metadata": {"name": "pv-fresh"}, "spec": pv})
     world.kube.patch_merge(PVC.path("fresh", "default"), {"spec": {"volumeName": "pv-fresh"}})
     world.kube.patch_merge(f"{PVC.path('fresh', 'default')}/status", {"status": {"phase": "Bound"}})

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fixtures.bound_claims import refer_to
 from fixtures.scripted_cluster import ScriptedCluster
 from fixtures.waiting import wait_until
 from hamgr_agents.volume import VolumeAgent
@@ -93,9 +94,10 @@ def make_claim(kube: Kube, ctx: ActionContext) -> None:
 
 def bind(kube: Kube, cache: Cache, world: ScriptedCluster) -> None:
     pv = world.add_volume("other").pv
+    kube.patch_merge(PV.path(pv), {"spec": refer_to("data-2")})
     kube.patch_merge(CLAIM, {"spec": {"volumeName": pv}})
     kube.patch_merge(f"{CLAIM}/status", {"status": {"phase": "Bound"}})
-    wait_until(lambda: cache.get(PV, pv) and cache.get(PVC, "data-2", "default") == kube.get(CLAIM))
+    wait_until(lambda: cache.find_pv("default", "data-2") and cache.get(PVC, "data-2", "default") == kube.get(CLAIM))
 
 
 class Refusing:

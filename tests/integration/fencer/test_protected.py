@@ -4,7 +4,7 @@ import threading
 from dataclasses import replace
 
 import pytest
-from fixtures.fence_world import DRIVER, FIRST_DISK, PLAIN_POD, SECOND_DISK, MemoryRecords, wipe
+from fixtures.fence_world import DRIVER, FIRST_DISK, OWNER, PLAIN_POD, SECOND_DISK, MemoryRecords, wipe
 
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.reasons import reason
@@ -14,9 +14,10 @@ from hamgr.fencer.status_view import as_status
 from hamgr.fencer.topology import FencingConfig, LevelConfig
 from hamgr.fencer.unfence import isolate_new_node
 from hamgr.kube.errors import Forbidden, Unavailable
-from hamgr.kube.nodes import FENCED, has_taint
-from hamgr.kube.objects import CSI_NODE, NODE, POD, VOLUME_ATTACHMENT
-from hamgr.kube.volumes import NODE_ID
+from hamgr.kube.fence_taint import set_fence_taint
+from hamgr.kube.nodes import FENCED, OUT_OF_SERVICE, has_taint
+from hamgr.kube.objects import CSI_NODE, NODE, POD, PVC, VOLUME_ATTACHMENT
+from hamgr.kube.volumes import NODE_ID, Volume
 
 DATA, LOGS = (Protected(claim, "default", (claim,), ("owner",), ("n2",)) for claim in ("data", "logs"))
 
@@ -235,3 +236,81 @@ def test_a_pod_that_ended_in_a_shutdown_is_removed_so_that_its_stateful_set_can_
     world.kube.delete(path, uid=world.kube.get(path)["metadata"]["uid"], grace=30)
     world.kube.patch_merge(f"{path}/status", {"status": {"phase": "Failed"}})
     assert_all_freed(world, fence(world, replace(DATA, owners=(), wait="no room")))
+
+
+def add_waiting_pod(world, name="rival", claim="data", **metadata):
+    container = {"name": "c", "image": "i", "volumeMounts": [{"name": "v", "mountPath": "/data"}]}
+    volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": claim}}]
+    spec = {"nodeName": "n2", "containers": [container], "volumes": volumes}
+    world.kube.post(POD.collection("default"), {"metadata": {"name": name, **metadata}, "spec": spec})
+
+
+def add_two_waiting_pods(world, claim="data"):
+    for name in ("rival-1", "rival-2"):
+        add_waiting_pod(world, name, claim)
+
+
+@pytest.mark.parametrize("level", ["volume", "manual"])
+def test_no_pod_is_deleted_while_two_could_take_its_disk_even_by_order(world, level):
+    world.set_node("n1", ready="Unknown")
+    add_two_waiting_pods(world)
+    assert_data_skipped(world, fence(world, level=level, ordered=True), "disk-contested")
+    assert "data" in world.pods()
+    assert not has_taint(world.get_node("n1"), OUT_OF_SERVICE)
+
+
+def test_the_takers_are_counted_again_before_the_detach(world, monkeypatch):
+    before_deleting_data(world, monkeypatch, lambda _: add_two_waiting_pods(world))
+    assert_data_skipped(world, fence(world), "disk-contested")
+
+
+def test_one_waiting_pod_holds_no_fence(world):
+    add_waiting_pod(world, ownerReferences=[OWNER])
+    assert (fence(world).skipped, world.attachments()) == ({}, [])
+
+
+@pytest.mark.parametrize("is_contested", [False, True])
+def test_out_of_service_is_withheld_for_the_disk_of_an_unprotected_workload_too(world, is_contested):
+    world.set_node("n1", ready="Unknown")
+    world.disk(Volume("pv-3", DRIVER, "disk-3"), "other")
+    add_waiting_pod(world, "bystander", "other")
+    spec = world.kube.get(POD.path("bystander", "default"))["spec"] | {"nodeName": "n1"}
+    world.kube.post(POD.collection("default"), {"metadata": {"name": "old"}, "spec": spec})
+    if not is_contested:
+        path = POD.path("bystander", "default")
+        world.kube.delete(path, uid=world.kube.get(path)["metadata"]["uid"], grace=0)
+    assert (fence(world, level="manual").skipped, world.attachments()) == ({}, [])
+    assert has_taint(world.get_node("n1"), OUT_OF_SERVICE) is not is_contested
+
+
+def test_a_pending_claim_that_names_a_foreign_volume_gets_no_disk_detached(world):
+    spec = world.kube.get(PVC.path("data", "default"))["spec"]
+    world.kube.post(PVC.collection("default"), {"metadata": {"name": "copy"}, "spec": spec})
+    record = fence(world, protected=(Protected("copy", "default", ("copy",), ()),))
+    assert (record.volumes, len(world.attachments())) == ((), 2)
+
+
+def resume_after_return(world, phase, boot):
+    """Fence `data`, let the node rejoin and run it again, and resume the fence from its record in that phase."""
+    records = MemoryRecords()
+    deps = FencerDeps(world.kube, records, FencingConfig(), "t", "n2", {})
+    target = Target("n1", protected=(DATA,), boot_id="boot-1")
+    Run(deps, new_record(target, reason("node-lost", node="n1"), "n2", (LevelConfig("volume"),))).to_the_end()
+    world.set_node("n1", ready="True", boot=boot, in_use=(FIRST_DISK.unique_name,))
+    set_fence_taint(world.kube, world.get_node("n1"), present=False)
+    add_pod(world, "data-next", "data")
+    status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    world.kube.patch_merge(f"{POD.path('data-next', 'default')}/status", {"status": status})
+    world.attach()
+    return Run(deps, next(each for each in records.history if each.phase == phase)).to_the_end()
+
+
+@pytest.mark.parametrize(
+    ("phase", "boot"),
+    [*((phase, "boot-2") for phase in ("intent", "cut", "delete", "detach", "release")), ("detach", "boot-1")],
+)
+def test_a_fence_from_a_restored_store_leaves_the_pod_of_a_node_that_has_rejoined(world, phase, boot):
+    record = resume_after_return(world, phase, boot)
+    assert (record.outcome, record.tried[-1].code) == (Outcome.FAILED, "outdated")
+    assert ("data-next" in world.pods(), len(world.attachments())) == (True, 2)
+    assert (world.in_use(), has_taint(world.get_node("n1"), FENCED)) == ([FIRST_DISK.unique_name], False)

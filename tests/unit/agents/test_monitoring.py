@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.monitoring import Answer, Patience
 from hamgr_agents.pod import PodAgent
@@ -18,10 +19,10 @@ from hamgr.kube.pods import PodState, judge_pod
 
 GIB = 1024**3
 DISKS = {
-    ("PersistentVolumeClaim", "data"): {"spec": {"volumeName": "pv-1"}, "status": {"phase": "Bound"}},
+    ("PersistentVolumeClaim", "data"): make_bound_claim("data", "pv-1"),
     ("PersistentVolume", "pv-1"): {
         "metadata": {"name": "pv-1"},
-        "spec": {"csi": {"driver": "disk.test", "volumeHandle": "h-1"}},
+        "spec": {"csi": {"driver": "disk.test", "volumeHandle": "h-1"}, **refer_to("data")},
     },
 }
 

@@ -60,6 +60,8 @@ class Claims:
     def get(self, *_: object) -> None:
         return None
 
+    find_pv = get
+
     def list(self, kind: object, *_: object, **__: object) -> list[Any]:
         return [{"metadata": {"name": "data", "namespace": "default"}, "spec": {}}] if kind is PVC else []
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 from fixtures.leader_world import Told, World, cluster_file
 
 from hamgr.cib import history
@@ -15,6 +16,7 @@ from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import Ocf
+from hamgr.kube.cache import Cache
 from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import NODE, POD, PV, PVC
 from hamgr.store.requests import Request
@@ -39,16 +41,15 @@ class Objects:
     """The watch cache, as far as it is looked at here."""
 
     def __init__(self) -> None:
-        self.claim: dict[str, Any] = {
-            "metadata": {"name": "data", "namespace": "default"},
-            "spec": {"volumeName": "pv-1"},
-        }
+        self.claim: dict[str, Any] = make_bound_claim("data", "pv-1")
         csi = {"driver": "d", "volumeHandle": "h"}
-        spec = {"csi": csi, "persistentVolumeReclaimPolicy": "Delete"}
+        spec = {"csi": csi, "persistentVolumeReclaimPolicy": "Delete", **refer_to("data")}
         self.volume: dict[str, Any] = {"metadata": {"name": "pv-1"}, "spec": spec}
         self.zones = {"n1": "a", "n2": "a", "n3": "b"}
         self.pods: list[dict[str, Any]] = []
         self.changed = self.listed = 0
+
+    find_pv = Cache.find_pv
 
     def changes(self, *_kinds: object) -> int:
         return self.changed
@@ -364,7 +365,9 @@ def test_nothing_else_goes_there_because_of_what_runs_without_its_driver() -> No
     class TwoClaims(Objects):
         def get(self, kind: object, name: str, namespace: str = "") -> dict[str, Any] | None:
             if kind is PVC:
-                return {"metadata": {"name": name, "namespace": namespace}, "spec": {"volumeName": "pv-1"}}
+                return make_bound_claim(name, f"pv-{name}")
+            if kind is PV:
+                return {"metadata": {"name": name}, "spec": self.volume["spec"] | refer_to(name.removeprefix("pv-"))}
             return super().get(kind, name, namespace)
 
     other = '{id: web, agent: pod, params: {image: "web:1", claim: pages, mount_path: /data}}'

@@ -12,7 +12,6 @@ from hamgr.cib.history import Result
 from hamgr.cib.model import Agent, NodeState
 from hamgr.cli import why
 from hamgr.cluster.storage_times import STORAGE_TIMES, DiskTimes
-from hamgr.kube.objects import PV, PVC
 from hamgr.planner.fence_cost import choose_wait_s
 
 FILE = """\
@@ -27,8 +26,8 @@ resources:
 
 
 def serve(more="", driver="d"):
-    objects = {PVC: {"spec": {"volumeName": "pv"}}, PV: {"spec": {"csi": {"driver": driver, "volumeHandle": "h"}}}}
-    cache = SimpleNamespace(get=lambda kind, *_: objects.get(kind), list=lambda *_, **__: [], changes=lambda *_: 0)
+    pv = {"spec": {"csi": {"driver": driver, "volumeHandle": "h"}}}
+    cache = SimpleNamespace(get=lambda *_: None, find_pv=lambda *_: pv, list=lambda *_, **__: [], changes=lambda *_: 0)
     return World.serving(FILE + more, cache=cache)
 
 

@@ -5,7 +5,10 @@ from fixtures.waiting import wait_until
 from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.load import load_yaml
 from hamgr.controller.fencing.device_watch import EVERY_S, DeviceWatch
+from hamgr.fencer.devices.health import DeviceHealth
+from hamgr.fencer.topology import DeviceConfig
 
+RACK = DeviceConfig("rack", "fence_x")
 CLUSTER = """
 cluster: t
 namespace: shop
@@ -52,15 +55,15 @@ def test_devices_are_asked_at_once_and_again_after_a_while():
 
     def monitor():
         asked.append(now[0])
-        return {"rack": "" if len(asked) == 1 else "it is dark"}
+        return {"rack": DeviceHealth(RACK, "" if len(asked) == 1 else "it is dark")}
 
     watch = DeviceWatch(monitor, lambda: now[0])
     for now[0] in (0.0, 1.0, EVERY_S - 1):
         watch.look()
-    wait_until(lambda: watch.found() == {"rack": ""})
+    wait_until(lambda: watch.found() == {"rack": DeviceHealth(RACK)})
     now[0] = EVERY_S + 1
     watch.look()
-    wait_until(lambda: watch.found() == {"rack": "it is dark"})
+    wait_until(lambda: watch.found() == {"rack": DeviceHealth(RACK, "it is dark")})
     assert asked == [0.0, EVERY_S + 1]
     watch.close()
 

@@ -337,6 +337,19 @@ def test_what_is_wrong_with_devices_is_told_by_their_settings_and_by_themselves(
     leader.fences.close()
 
 
+def test_a_device_that_finds_no_machine_is_broken_until_a_test_passes() -> None:
+    leader = Leader(text=PDU, troubles={"pdu": ""})
+    states = {"n1": "no answer: no such machine"}
+    leader.fences._fencer.device_states = lambda *_: dict(states)
+    leader.fences.look_at_devices()
+    wait_until(lambda: "pdu cannot report the state of n1: no such machine" in str(leader.fences.device_troubles()))
+    assert leader.fences.device_test("pdu", ["n1"])["trouble"]
+    states["n1"] = "on"
+    assert not leader.fences.device_test("pdu", ["n1"])["trouble"]
+    assert leader.fences.device_troubles() == (WRONG,)
+    leader.fences.close()
+
+
 def test_a_device_is_tested_by_itself_and_by_what_it_says_of_nodes() -> None:
     leader = Leader(text=PDU, troubles={"pdu": "it is dark"})
     assert leader.fences.device_test("pdu", ["n1", "n2"]) == {

@@ -38,6 +38,11 @@ def test_a_node_whose_hamgrd_alone_is_gone_lives_by_its_kubelet_unless_it_has_pr
     assert judge(MembershipState.MEMBER, replace(answers, ready=False), LIMITS) is MembershipState.LOST
 
 
+def test_a_node_with_a_closed_kubelet_port_is_judged_by_its_lease_when_its_hamgrd_dies() -> None:
+    assert judge(MembershipState.MEMBER, replace(ALIVE, is_port_closed=True), LIMITS) is MembershipState.KUBELET
+    assert judge(MembershipState.MEMBER, replace(SILENT, is_port_closed=True), LIMITS) is MembershipState.LOST
+
+
 def test_a_kubelet_that_is_being_asked_is_waited_for() -> None:
     assert judge(MembershipState.MEMBER, replace(ALIVE, unasked=True), LIMITS) is MembershipState.MEMBER
 

@@ -174,7 +174,10 @@ class Heard:
 
     def __init__(self) -> None:
         self.at: float | None = None
-        self.gone = False
+        self.gone = self.refuses = False
+
+    def has_host_answered(self, _node: str) -> bool:
+        return self.refuses
 
     def heard_since(self, _node: str, _id: str, since: float) -> bool | None:
         return None if self.at is None else self.at > since
@@ -216,6 +219,9 @@ def test_a_silent_member_is_lost_when_its_kubelet_has_answered_before_and_does_n
     contact[0] = Contact(False, 0.8)
     assert observations.of("n1", was_member=True).silent
     assert not observations.of("n1", was_member=False).silent, "it is down already"
+    assert not observations.of("n1", was_member=True).is_port_closed
+    heard.refuses = True
+    assert observations.of("n1", was_member=True).is_port_closed, "the machine runs, so a new firewall is in the way"
 
 
 class Kubernetes:

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 from fixtures.desk import Desk
 from fixtures.leader_world import World, at_once, cluster_file, published_by, reporter_of
 
@@ -25,6 +26,7 @@ from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 from hamgr.fencer.reasons import reason
 from hamgr.fencer.records import Proof, VolumeRef
+from hamgr.kube.cache import Cache
 from hamgr.kube.host import HostView
 from hamgr.kube.nodes import CSI_NODE_IDS
 from hamgr.kube.objects import ANNOTATION_LENT, NODE, POD, PV, PVC, VOLUME_ATTACHMENT, lent_template
@@ -86,13 +88,15 @@ class Pods:
             }
         drivers = {"data": self.driver, **self.more_disks}
         if kind is PVC and name in drivers:
-            return {"spec": {"volumeName": f"pv-{name}", "accessModes": self.modes[:1]}}
+            return make_bound_claim(name, f"pv-{name}", accessModes=self.modes[:1])
         claim = name.removeprefix("pv-")
         if kind is PV and claim in drivers:
             csi = {"driver": drivers[claim], "volumeHandle": f"disk-{claim}"}
             source = {"csi": csi} if drivers[claim] else {"nfs": {}}
-            return {"metadata": {"name": name}, "spec": {**source, "accessModes": self.modes}}
+            return {"metadata": {"name": name}, "spec": {**source, "accessModes": self.modes, **refer_to(claim)}}
         return None
+
+    find_pv = Cache.find_pv
 
     def indexed(self, _kind: object, _pv: str) -> list[Any]:
         """The attachments of a disk: to the node of the active pod."""

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import hamgr
-from hamgr.api.codes import CODES, NOTICE, YES
+from hamgr.api.codes import CODES, NOTICE, WARNING, YES, Code
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
 from hamgr.api.verdict import Verdicts
 from hamgr.controller.pods.audit import Kind
@@ -38,3 +38,22 @@ def test_during_a_failover_only_an_obstacle_to_leaving_the_lost_node_makes_the_a
     down = Finding("workload-down", "", resource=workload.id, node="n1")
     status = StatusDoc("test", findings=(down, Finding("no-second-node", "", resource=workload.id, node=node)))
     assert str(Verdicts(status).judge_workload(workload)) == verdict
+
+
+def test_a_code_cannot_be_declared_without_its_answer():
+    with pytest.raises(TypeError):
+        Code(WARNING)
+
+
+@pytest.mark.parametrize(
+    ("finding", "verdict"),
+    [
+        (Finding("kubelet-silent", "all of them"), "no (kubelet-silent)"),
+        (Finding("kubelet-silent", "its own", node="n1"), "yes"),
+        (Finding("store-full", ""), "unsure (store-full)"),
+        (Finding("of-a-later-version", ""), "unsure (of-a-later-version)"),
+    ],
+)
+def test_findings_about_the_cluster_reach_each_verdict(finding, verdict):
+    workload = WorkloadStatus("default/deployment/db", 1, ("db-1",), {"db-1": "n1"})
+    assert str(Verdicts(StatusDoc("test", findings=(finding,))).judge_workload(workload)) == verdict

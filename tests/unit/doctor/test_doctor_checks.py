@@ -1,6 +1,7 @@
 from dataclasses import replace
 
 import pytest
+from fixtures.bound_claims import BOUND, refer_to
 from fixtures.protected_world import FilledCache
 
 from hamgr.adoption.resources import add_group, choose_agent
@@ -38,7 +39,8 @@ def make_facts(**changed):
     cache = FilledCache()
     for name, kind in zip(specs, (NODE, NODE, PVC, PV, SERVICE), strict=True):
         spec = {key: value for key, value in (specs[name] | changed.get(name, {})).items() if value}
-        cache.put(kind, {"metadata": {"name": name, "labels": {"zone": name}}, "spec": spec, "status": READY})
+        spec |= refer_to("data") if kind is PV else {}
+        cache.put(kind, {"metadata": {"name": name, "labels": {"zone": name}}, "spec": spec, "status": READY | BOUND})
     workload, empty = make_workload(), "cluster: a\nnodes: [n1, n2]\n"
     file = read_valid(add_group(empty, read_valid(empty, ""), workload, ["front"]), "")
     lent = {("default", "deployment/db"): workload.obj}

@@ -16,6 +16,8 @@ from hamgr.cli.render.instances import list_instances
 from hamgr.cli.render.protected import explain
 from hamgr.cli.render.status import render_oneline, render_status
 from hamgr.daemon.metrics import cluster_metrics
+from hamgr.fencer.devices.health import DeviceHealth
+from hamgr.fencer.topology import DeviceConfig
 from hamgr.kube.objects import NODE, POD, PV
 from hamgr.web.cluster_map import rows
 
@@ -150,7 +152,31 @@ def waiting_backup(world):
     world.add_pod("backup", "n2", BACKUP, {"phase": "Pending"})
 
 
+def waiting_rollout(world):
+    world.deployment["status"] = {"availableReplicas": 1, "unavailableReplicas": 1}
+
+
+def watchdog_without_self_fencing(world):
+    world.fencing = "[watchdog]"
+
+
+def with_device(name, levels, trouble="", **states):
+    def change(world):
+        world.fencing = f"{levels}, devices: [{{id: power, agent: fence_x}}]"
+        world.devices["power"] = DeviceHealth(DeviceConfig.from_params("power", "fence_x", {}), trouble, states)
+
+    change.__name__ = name
+    return change
+
+
 OBSTACLES = [
+    (waiting_rollout, ONLY_PROTECTED, NO, "disk-contested"),
+    (watchdog_without_self_fencing, MODES, NO, "unfenceable"),
+    (with_device("only_device_broken", "[power]", "login refused"), ONLY_PROTECTED, NO, "fence-device-unfit"),
+    (with_device("only_device_broken", "[power]", "login refused"), RESOURCES, NO, "unfenceable"),
+    (with_device("device_blind", "[power]", n1="no answer: no machine"), ONLY_PROTECTED, NO, "fence-device-unfit"),
+    (with_device("device_blind_elsewhere", "[power]", n1="on", n2="no answer: no machine"), MODES, YES, ""),
+    (with_device("second_level_works", "[power, volume]", "login refused"), MODES, YES, ""),
     (healthy, MODES, YES, ""),
     (alone_in_its_zone, MODES, NO, "no-second-node"),
     (node_selector, MODES, NO, "no-second-node"),
@@ -282,3 +308,18 @@ def test_a_set_with_a_replica_in_step_needs_no_other_node():
     world.alone = False
     alone_in_its_zone(world)
     assert world.start().settle().findings == ()
+
+
+def test_the_doctor_names_a_closed_kubelet_port():
+    world = CheckedWorld()
+    world.closed.append("n1")
+    status = world.start().settle()
+    (notice,) = status.notices
+    assert (notice.code, "kubelet of n1 on TCP port 10250" in notice.text) == ("kubelet-port-closed", True)
+
+
+def test_a_disk_on_two_nodes_is_an_obstacle_for_its_own_workload():
+    world = CheckedWorld()
+    world.attach("n2")
+    (finding,) = (each for each in world.start().settle().findings if each.code == "disk-attached-twice")
+    assert (finding.resource, finding.severity) == (world.name, "critical")

@@ -15,6 +15,7 @@ from hamgr.kube.webhooks import POLICY
 
 FORBIDDEN = 'pods "db-1" is forbidden: '
 BY_POLICY = FORBIDDEN + "ValidatingAdmissionPolicy '{}' with binding 'b' denied request: {}"
+BY_WEBHOOK = 'admission webhook "w" denied the request: '
 QUOTA = FORBIDDEN + "exceeded quota: q, requested: pods=1, used: pods={}, limited: pods=1"
 NO_RIGHT = 'pods is forbidden: User "hamgrd" cannot create resource "pods" in API group ""'
 NOT_FOUND = 'failed to pull and unpack image "db:1": docker.io/library/db:1: not found'
@@ -38,22 +39,38 @@ def world():
     ("code", "message", "notices"),
     [
         pytest.param(422, BY_POLICY.format("hamgrd-pods", "own labels alone"), ["rehearsal-unsure"], id="own policy"),
-        pytest.param(422, BY_POLICY.format("by-user", "not you"), ["rehearsal-unsure"], id="policy about the sender"),
-        pytest.param(
-            400, 'admission webhook "w" denied the request: only controllers', ["rehearsal-unsure"], id="hook"
-        ),
         pytest.param(409, 'pods "db-1" already exists', [], id="name of the old pod"),
         pytest.param(403, QUOTA.format(1), ["rehearsal-unsure"], id="quota of the old pod"),
         pytest.param(0, "did not answer within 5 s", ["rehearsal-unsure"], id="timeout"),
-        pytest.param(500, "failed calling webhook: connection refused", ["rehearsal-unsure"], id="failing webhook"),
         pytest.param(403, NO_RIGHT, ["not-rehearsed"], id="no right"),
     ],
 )
-def test_a_refusal_that_the_controller_may_not_get_holds_no_fence(world, code, message, notices):
-    world.kube.objects[POLICY.path("by-user")] = {"spec": {"validations": ["request.userInfo.username == 'a'"]}}
+def test_an_error_that_the_controller_will_not_get_leaves_the_answer_yes(world, code, message, notices):
     world.kube.refusals.append(("POST", "/pods", code, message))
     status = world.start().settle()
     assert (judge(status), render_oneline(status)[1], list_notices(status)) == ("yes", 0, notices)
+    assert not world.describe_target().keep
+
+
+@pytest.mark.parametrize(
+    ("method", "code", "message"),
+    [
+        ("POST", 422, BY_POLICY.format("by-user", "not you")),
+        ("POST", 400, BY_WEBHOOK + "only controllers"),
+        ("POST", 400, BY_WEBHOOK + "images must not come directly from Docker Hub"),
+        ("POST", 400, BY_WEBHOOK + "the admission controller requires a memory limit"),
+        ("POST", 409, BY_WEBHOOK + "already exists"),
+        ("POST", 403, BY_WEBHOOK + NO_RIGHT),
+        ("POST", 500, 'Internal error occurred: failed calling webhook "w": connection refused'),
+        ("DELETE", 409, BY_WEBHOOK + "not now"),
+        ("DELETE", 500, BY_WEBHOOK + "not now"),
+    ],
+)
+def test_a_refusal_that_may_spare_the_real_request_is_unsure_and_holds_no_fence(world, method, code, message):
+    world.kube.objects[POLICY.path("by-user")] = {"spec": {"validations": ["request.userInfo.username == 'a'"]}}
+    world.kube.refusals.append((method, "/pods", code, message))
+    status = world.start().settle()
+    assert (judge(status), render_oneline(status)[1]) == ("unsure (admission-unsure)", 1)
     assert not world.describe_target().keep
 
 
@@ -62,6 +79,8 @@ def test_a_refusal_that_the_controller_may_not_get_holds_no_fence(world, code, m
     [
         (422, BY_POLICY.format("by-content", "the controller needs a team label")),
         (400, 'admission webhook "controller.example.com" denied the request: needs a team label'),
+        (400, BY_WEBHOOK + "Pod/default/wifi-controller-db-1 needs a team label"),
+        (403, BY_WEBHOOK + QUOTA.format(1)),
         (403, QUOTA.format(2)),
         (403, FORBIDDEN + "no PriorityClass with name high was found"),
     ],

@@ -7,12 +7,14 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 
 from hamgr.doctor import fencing
 from hamgr.doctor.subject import Subject
 from hamgr.fencer.topology import DeviceConfig, FencingConfig, LevelConfig, TopologyEntry
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, PV, PVC, Kind, Obj
+from hamgr.protection.fenceability import Fenceability
 
 TRUSTED = {"csi": {"driver": "ebs.csi.aws.com", "volumeHandle": "h"}}
 CEPH = {"csi": {"driver": "rbd.csi.ceph.com", "volumeHandle": "h"}}
@@ -26,7 +28,7 @@ class Objects:
     """The watch cache: a pod on n1 with these volumes, and the PersistentVolume behind any claim."""
 
     def __init__(self, pv: Obj, *sources: Obj, read_only: bool = False) -> None:
-        self.pv = {"metadata": {"name": "pv"}, "spec": pv}
+        self.pv = {"metadata": {"name": "pv"}, "spec": pv | refer_to("data")}
         volumes = [{"name": f"v{at}", **source} for at, source in enumerate(sources)]
         mounts = [{"name": volume["name"], "readOnly": read_only} for volume in volumes]
         self.pod = {
@@ -40,7 +42,7 @@ class Objects:
     find_pv = Cache.find_pv
 
     def get(self, kind: Kind, *_name: str) -> Obj | None:
-        return {PVC: {"spec": {"volumeName": "pv"}}, PV: self.pv}.get(kind, self.attachment)
+        return {PVC: make_bound_claim("data", "pv"), PV: self.pv}.get(kind, self.attachment)
 
 
 def told(objects: Any, *levels: str, held: tuple[tuple[str, str], ...] = (), switches: str = "n1") -> str:
@@ -48,7 +50,7 @@ def told(objects: Any, *levels: str, held: tuple[tuple[str, str], ...] = (), swi
     devices = {"ipmi": DeviceConfig.from_params("ipmi", "fence_ipmilan", {}, "", (switches,))}
     config = FencingConfig(topology=(TopologyEntry("*", tuple(configured)),), devices=devices)
     subject = Subject("db", objects.pod, {}, (POD, objects.pod))
-    judge, file = SimpleNamespace(config=config), SimpleNamespace(agents={})
+    judge, file = Fenceability(objects, config, ()), SimpleNamespace(agents={})
     facts = SimpleNamespace(cache=objects, judge=judge, file=file, cib=None, protected=(), resources=[subject])
     with patch.multiple(fencing, claims=lambda *_: held, planned_claims=lambda *_: ()):
         return "\n".join(each.text for each in fencing.check_node_fences(facts) if each.code == "unfenceable")

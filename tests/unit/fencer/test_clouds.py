@@ -4,6 +4,7 @@ import json
 from types import SimpleNamespace
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 
 from hamgr.controller.disks.findings import multi_attach_disks
 from hamgr.fencer.devices.configured import make_devices
@@ -40,7 +41,8 @@ def serve(objects):
 
 
 def refusal(source, *, started=True, here=True):
-    kube = serve({PVC.path("c", "ns"): {"spec": {"volumeName": "pv"}}, PV.path("pv"): pv(source)})
+    volume = pv(source | refer_to("c", "ns"))
+    kube = serve({PVC.path("c", "ns"): make_bound_claim("c", "pv", "ns"), PV.path("pv"): volume})
     pod = Pattern("ns", "db-n1", json.dumps([{"name": "data", "persistentVolumeClaim": {"claimName": "c"}}]))
     claims = (("ns", "c"),)
     target = Target("n1", claims=claims, planned=() if started else claims, patterns=(pod,) if here else ())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import threading
 from collections.abc import Iterator
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -165,3 +166,31 @@ def test_silent_kubelets_keep_no_other_from_being_asked_and_their_dials_do_not_p
         ended.set()
         kubelets._pool.shutdown(wait=True)
     assert dialed.count(10250) == 8 * 3
+
+
+@pytest.mark.parametrize("failure", [Heard.SILENCE, Heard.REFUSAL])
+@pytest.mark.parametrize(
+    ("has_answered", "well_for_s", "is_closed"), [(False, 0, True), (True, 10, False), (True, 30, True)]
+)
+def test_a_port_is_closed_if_it_gives_no_answer_while_its_node_is_well(
+    failure, has_answered, well_for_s, is_closed
+) -> None:
+    bench, dials = Bench(), []
+    kubelets = bench.kubelets
+    kubelets._pool = SimpleNamespace(submit=lambda *dial: dials.append(dial))
+
+    def pass_time(seconds, ask):
+        bench.now += seconds
+        ask(node())
+        while dials:
+            work, *arguments = dials.pop()
+            work(*arguments)
+
+    bench.heard = Heard.ANSWER if has_answered else failure
+    pass_time(0, kubelets.get_to_know)
+    bench.heard = failure
+    pass_time(60, kubelets.get_to_know)
+    for _ in range(well_for_s):
+        pass_time(1, kubelets.get_to_know)
+    pass_time(1, kubelets.look)
+    assert (kubelets.look(node()).is_closed, kubelets.list_closed()) == (is_closed, ["n1"] * is_closed)

@@ -5,6 +5,7 @@ import shlex
 from copy import deepcopy
 
 import pytest
+from fixtures.bound_claims import BOUND, refer_to
 from hamgr_sandbox.plain_workloads import make_deployment
 
 from hamgr.doctor.facts import Facts, Survey
@@ -30,7 +31,7 @@ class World:
 
     def __init__(self):
         self.claim, _, self.deployment = deepcopy(make_deployment("db"))
-        self.claim["spec"]["volumeName"] = "pv"
+        self.claim["spec"]["volumeName"], self.claim["status"] = "pv", BOUND
         self.owner = {"kind": "ReplicaSet", "name": "db-abc", "uid": "rs", "controller": True}
         metadata = {"name": "db-abc-1", "uid": "1", "labels": {"pod-template-hash": "abc", "app": "db"}}
         self.template = self.deployment["spec"]["template"]["spec"]
@@ -38,6 +39,7 @@ class World:
         self.pod = {"metadata": metadata | {"ownerReferences": [self.owner]}, "spec": spec, "status": READY}
         self.csi = {"driver": "ebs.csi.aws.com", "volumeHandle": "vol"}
         self.pv = {"metadata": {"name": "pv"}, "spec": {"accessModes": ["ReadWriteOnce"], "csi": self.csi}}
+        self.pv["spec"] |= refer_to("data-db", "shop")
         attachment = {"metadata": {"name": volume_of(self.pv).attachment_name("n1")}, "spec": {"nodeName": "n1"}}
         nodes = [{"metadata": {"name": name}, "spec": {}, "status": READY} for name in ("n1", "n2", "n3")]
         self.objects = {POD: [self.pod], PVC: [self.claim], PV: [self.pv], VOLUME_ATTACHMENT: [attachment], NODE: nodes}
@@ -53,7 +55,7 @@ class World:
     def read_occupancy(self):
         return Occupancy(self.objects[NODE], map(Occupant.of, self.objects[POD]))
 
-    def get(self, kind, name, _namespace=""):
+    def get(self, kind, name, namespace=""):
         return next((each for each in self.objects[kind] if name_of(each) == name), None)
 
     def add_pod(self, **metadata):
@@ -83,7 +85,8 @@ REFUSED = {
     "pod other uses the same claim": lambda w: w.add_pod(ownerReferences=[]),
     "hamgr release": lambda w: w.add_pod(labels={"hamgr.io/cluster": "main"}),
     "write-back cache": lambda w: w.csi.update(volumeAttributes={"data-cache-mode": "writeback"}),
-    "cannot move": lambda w: w.pv.update(spec={"local": {"path": "/mnt"}}),
+    "cannot move": lambda w: w.pv.update(spec={"local": {"path": "/mnt"}, **refer_to("data-db", "shop")}),
+    "has lost its PersistentVolume": lambda w: w.pv["spec"].update(refer_to("other")),
 }
 NEEDS_POWER = {
     "is not known to detach": lambda w: w.csi.update(driver="other.example.com"),

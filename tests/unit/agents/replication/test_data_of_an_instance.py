@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fixtures.bound_claims import make_bound_claim, refer_to
 from fixtures.replicated_set import MemoryRecord
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
 from hamgr_agents.pod import PodAgent
@@ -153,9 +154,10 @@ class Disk:
         self.pods = pods
 
         self.pv = {"metadata": {"name": "pv"}, "spec": {"csi": {"driver": "csi.test", "volumeHandle": "b"}}}
+        self.pv["spec"] |= refer_to("data")
 
     def get(self, kind: Kind, *_: str) -> Any:
-        return {"spec": {"volumeName": "pv"}, "status": {"phase": "Bound"}} if kind == PVC else self.pv
+        return make_bound_claim("data", "pv") if kind == PVC else self.pv
 
     def list(self, kind: Kind, labels: dict[str, str] | None = None) -> Any:
         if kind != POD:

@@ -1,0 +1,42 @@
+"""Collects what the leader knows about fence devices and watchdogs, for the verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from hamgr.api.status import Finding
+from hamgr.cluster.local_proofs import list_needing_node_off, list_unstopped
+from hamgr.controller.parts import Parts
+from hamgr.fencer.level_table import LEVELS
+from hamgr.fencer.provable import LevelHealth, list_automatic_levels
+from hamgr.fencer.reasons import Reason, reason
+from hamgr.fencer.topology import FencingConfig, LevelConfig
+
+
+def assess_levels(parts: Parts) -> LevelHealth:
+    unpromised = frozenset(node for node in parts.cluster.nodes if parts.observations.promise(node) is None)
+    return LevelHealth(dict(parts.tested_devices), unpromised)
+
+
+def report_unfenceable_hosts(parts: Parts, config: FencingConfig) -> Iterator[Finding]:
+    """Report the nodes with local resources that no level could prove off. The doctor's checks cover pods."""
+    health = assess_levels(parts) if parts.executors.declared else LevelHealth()
+
+    def explain_failure(level: LevelConfig, node: str) -> Reason | None:
+        promise = parts.observations.promise(node)
+        if LEVELS[level.level].needs_promise and promise is not None and not promise.resets:
+            return reason("no-reset", node=node, resources="its local resources")
+        return health.explain_failure(config, level, node)
+
+    for node in sorted(set(parts.executors.declared).intersection(parts.cluster.nodes)):
+        levels = [each for each in list_automatic_levels(config, node) if LEVELS[each.level].proves_node_off]
+        failures = [explain_failure(level, node) for level in levels]
+        if failures and all(failures) and _runs_local_resource(parts, node):
+            why = "; ".join(dict.fromkeys(map(str, failures)))
+            text = f"if {node} were lost, nothing on it would fail over before `hamgr fence --confirm {node}`: {why}"
+            yield Finding("unfenceable", text, node=node)
+
+
+def _runs_local_resource(parts: Parts, node: str) -> bool:
+    local = list_needing_node_off(parts.cluster.cib(), node, has_executor=True)
+    return bool(local and list_unstopped(parts.cluster_state.state(node)))

@@ -1,0 +1,49 @@
+"""Notices when Kubernetes runs two pods of a protected workload on one claim, however briefly."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from hamgr.api.status import Finding, some_of
+from hamgr.controller.protection.journal import Journal
+from hamgr.kube.objects import PVC, name_of
+from hamgr.kube.pods import node_of
+from hamgr.kube.takers import ANNOTATION_SHARED, ClaimWriters, has_started
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.workloads import Workload
+
+
+class Overlaps:
+    """Used by the control thread alone."""
+
+    def __init__(self, catalog: Catalog, journal: Journal) -> None:
+        self._catalog, self._journal = catalog, journal
+        self._checked: list[Workload] = []
+        self.findings: list[Finding] = []
+
+    def advance(self) -> bool:
+        """Record each new overlap. Return whether the findings have changed."""
+        if (workloads := self._catalog.list_workloads()) is self._checked:
+            return False
+        before, self.findings, self._checked = self.findings, [], workloads
+        for workload in (each for each in workloads if len(each.pods) > 1 and sum(map(has_started, each.pods)) > 1):
+            for finding in self._report(workload):
+                self.findings.append(finding)
+                if finding not in before:
+                    self._journal.record_overlap(workload, finding.text)
+        return self.findings != before
+
+    def _report(self, workload: Workload) -> Iterator[Finding]:
+        cache, namespace = self._catalog.cache, workload.namespace
+        parents = self._catalog.list_claim_users(namespace) if workload.kind is PVC else [(workload.kind, workload.obj)]
+        writers = ClaimWriters(namespace, workload.pods, parents, partial(cache.get, PVC, namespace=namespace))
+        for claim in workload.list_disks(cache):
+            for pods in writers.list_overlaps(claim):
+                annotate = f"kubectl -n {namespace} annotate {workload.id.partition('/')[2]} {ANNOTATION_SHARED}=true"
+                text = (
+                    f"{workload.id} runs the pods {some_of(list(map(name_of, pods)))} on claim {claim} at once. Unless "
+                    "the application locks its files, they damage its data. Keep one replica, use the strategy "
+                    f"Recreate, and check the data. If they may write together, run `{annotate}`"
+                )
+                yield Finding("two-servers", text, resource=workload.id, node=node_of(pods[0]))

@@ -1,0 +1,30 @@
+"""The result of a fence device's test."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from hamgr.fencer.topology import DeviceConfig
+
+NO_ANSWER = "no answer: "
+"""Begins the state of a node that the device could not report."""
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceHealth:
+    """trouble: what is wrong with the device as a whole. states: what it has said of each node that needs it."""
+
+    config: DeviceConfig
+    trouble: str = ""
+    states: Mapping[str, str] = field(default_factory=dict)
+
+    def explain_trouble(self, node: str = "") -> str:
+        """Return why it could not fence the node, or without a node, any of them. Empty if it could."""
+        asked = [node] if node else list(self.states)
+        silent = [each for each in asked if self.states.get(each, "").startswith(NO_ANSWER)]
+        if self.trouble or not silent:
+            return self.trouble
+        error = self.states[silent[0]].removeprefix(NO_ANSWER)
+        more = f" and {len(silent) - 1} more" if len(silent) > 1 else ""
+        return f"fence device {self.config.name} cannot report the state of {silent[0]}{more}: {error}"
