@@ -63,16 +63,25 @@ class TableAudit:
         return found
 
 
+def _read_engines(session: Session) -> dict[str, str]:
+    return {str(name): str(engine) for name, engine in sorted(session.rows(_TABLES)) if engine}
+
+
+def list_fragile_tables(session: Session) -> list[str]:
+    """Return the tables that a crash can leave behind the binary log."""
+    return [name for name, engine in _read_engines(session).items() if engine in (*_NOT_CRASH_SAFE, "Aria")]
+
+
 def audit_tables(session: Session, *, replicated: bool) -> Findings:
     """Return the findings about the tables that the account can see."""
-    engines = {str(name): str(engine) for name, engine in sorted(session.rows(_TABLES)) if engine}
+    engines = _read_engines(session)
     unsafe_engines = _NOT_TRANSACTIONAL if replicated else _NOT_CRASH_SAFE
     risks, notes = [], []
     if unsafe := [f"{name} ({engine})" for name, engine in engines.items() if engine in unsafe_engines]:
         effect = "lose rows and stop replication" if replicated else "lose rows"
-        risks.append(f"a crash can {effect} in {_list(unsafe)}: use ALTER TABLE ... ENGINE=InnoDB")
+        risks.append(f"a crash can {effect} in {format_tables(unsafe)}: use ALTER TABLE ... ENGINE=InnoDB")
     if replicated and (keyless := sorted(engines.keys() - {name for (name,) in session.rows(_KEYED)})):
-        notes.append(f"replicas can fall far behind on updates to {_list(keyless)}: add a primary key")
+        notes.append(f"replicas can fall far behind on updates to {format_tables(keyless)}: add a primary key")
     if replicated and (filters := why_binlog_is_incomplete(session)):
         risks.append(filters)
     if replicated and (indexes := why_log_index_is_unsafe(session)):
@@ -121,6 +130,8 @@ def why_log_index_is_unsafe(session: Session) -> str:
     return f"remove {outside} from the server's configuration, because {why}" if outside else ""
 
 
-def _list(tables: Sequence[str]) -> str:
-    more = f" and {len(tables) - _NAMED} more" if len(tables) > _NAMED else ""
-    return f"table{'s' if len(tables) > 1 else ''} {', '.join(tables[:_NAMED])}{more}"
+def format_tables(tables: Sequence[str], count: int = 0) -> str:
+    """Return the first few tables for a sentence. count: how many there are, if not all are given."""
+    count = max(count, len(tables))
+    more = f" and {count - _NAMED} more" if count > _NAMED else ""
+    return f"table{'s' if count > 1 else ''} {', '.join(tables[:_NAMED])}{more}"

@@ -40,6 +40,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import PodState, is_ours, is_ready, judge_pod, node_of, of_resource
+from hamgr.kube.replica_exposure import ROLE_LABELS
 from hamgr.kube.services import (
     Endpoint,
     activate,
@@ -342,6 +343,9 @@ class ServiceAgent(Agent):
         serves = any(endpoint.ready and endpoint.pod_uid == uid_of(pod) for endpoint in shown)
         among = "not the only one among" if serves else "not among"
         why = f"pod {name_of(pod)} is ready and active, but {among} the endpoints of {namespace}/{service} yet"
+        selector = ((_service(ctx) or {}).get("spec") or {}).get("selector")
+        if serves and selector and ROLE_LABELS.keys().isdisjoint(selector):
+            return self._behind(ctx, why, f"add `{LABEL_ROLE}: {ROLE_ACTIVE}` to its selector", serves=serves)
         return self._behind(ctx, why, "check that kube-controller-manager is running", serves=serves)
 
     def _lead_if_active(self, ctx: ActionContext, name: str) -> None:

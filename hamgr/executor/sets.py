@@ -23,6 +23,7 @@ __all__ = [
     "CANNOT_INITIALIZE",
     "CHECK_SINGLE",
     "CHECK_SWITCHOVER",
+    "DAMAGED",
     "ENDED_SESSIONS",
     "EXPOSED",
     "FIT",
@@ -90,6 +91,8 @@ UNSUPPORTED = "unsupported-"
 """Prefix of an attribute of a set's instance that says why its server's version is not supported: critical."""
 EXPOSED = "exposed-"
 """Prefix of an attribute of a replica that names the Services which send it clients whatever its role: critical."""
+DAMAGED = "damaged-"
+"""Prefix of an attribute of a set's instance that names the tables which a crash may have left without some rows."""
 AILING = "ailing-"
 """Prefix of an attribute of any instance that does not serve while its monitor gives it time, and says why."""
 MISCONFIGURED = "misconfigured-"
@@ -115,6 +118,7 @@ PREFIXES = (
     UNSUPPORTED,
     UNTENDED,
     EXPOSED,
+    DAMAGED,
     AILING,
     MISCONFIGURED,
     NOTE,

@@ -5,8 +5,8 @@ They outlast the set, the store and hamgr itself. The policies in config/admissi
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import Obj, annotations_of, labels_of, name_of
@@ -21,9 +21,10 @@ ANNOTATION_PODS = "hamgr.io/set-pods"
 ANNOTATION_PORTS = "hamgr.io/set-ports"
 ANNOTATION_SERVICES = "hamgr.io/set-services"
 ANNOTATION_STRAY = "hamgr.io/stray-writes"
+ANNOTATION_EXPOSED = "hamgr.io/exposed-by"
 POLICY_PREFIX = "hamgr-sets-"
 
-_OF_A_MEMBER = (ANNOTATION_WORKLOAD, ANNOTATION_PODS, ANNOTATION_PORTS, ANNOTATION_SERVICES)
+_OF_A_MEMBER = (ANNOTATION_PORTS, ANNOTATION_SERVICES, ANNOTATION_EXPOSED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +32,9 @@ class Marks:
     """Each field is empty if the claim lacks that mark.
 
     primary_claim: of the last primary; it follows a promotion by a few seconds. workload: KIND/NAME of the one that
-    lends its template. stray_writes: why the disk may have writes that the set does not have.
+    lends its template. stray_writes: why the disk may differ from the primary's, whatever its GTIDs say. exposed_by:
+    a Service that has sent clients to this replica, until its agent has disconnected them. pods: the labels that all
+    instances have. ports: the SQL port's number and names. services: the role label in the selector of each Service.
     """
 
     set: str = ""
@@ -39,11 +42,43 @@ class Marks:
     primary_claim: str = ""
     workload: str = ""
     stray_writes: str = ""
+    exposed_by: str = ""
+    pods: Mapping[str, str] = field(default_factory=dict)
+    ports: tuple[str, ...] = ()
+    services: Mapping[str, str] = field(default_factory=dict)
 
 
 def read_marks(claim: Obj) -> Marks:
-    keys = (ANNOTATION_COPY, ANNOTATION_PRIMARY, ANNOTATION_WORKLOAD, ANNOTATION_STRAY)
-    return Marks(labels_of(claim).get(LABEL_SET, ""), *(annotations_of(claim).get(key, "") for key in keys))
+    found = annotations_of(claim)
+    texts = (ANNOTATION_COPY, ANNOTATION_PRIMARY, ANNOTATION_WORKLOAD, ANNOTATION_STRAY, ANNOTATION_EXPOSED)
+    copy, primary, workload, stray, exposed = (found.get(key, "") for key in texts)
+    pods, services = (_parse_pairs(found.get(key, "")) for key in (ANNOTATION_PODS, ANNOTATION_SERVICES))
+    ports = tuple(filter(None, found.get(ANNOTATION_PORTS, "").split(",")))
+    return Marks(labels_of(claim).get(LABEL_SET, ""), copy, primary, workload, stray, exposed, pods, ports, services)
+
+
+def write_marks(marks: Marks) -> Obj:
+    """Return the merge patch that gives a claim exactly these marks."""
+    annotations = {
+        ANNOTATION_COPY: marks.copy,
+        ANNOTATION_PRIMARY: marks.primary_claim,
+        ANNOTATION_WORKLOAD: marks.workload,
+        ANNOTATION_STRAY: marks.stray_writes,
+        ANNOTATION_EXPOSED: marks.exposed_by,
+        ANNOTATION_PODS: _format_pairs(marks.pods),
+        ANNOTATION_PORTS: ",".join(marks.ports),
+        ANNOTATION_SERVICES: _format_pairs(marks.services),
+    }
+    labels = {LABEL_SET: marks.set if marks.copy else None}
+    return {"metadata": {"labels": labels, "annotations": {key: value or None for key, value in annotations.items()}}}
+
+
+def _parse_pairs(text: str) -> dict[str, str]:
+    return {key: value for key, _, value in (each.partition("=") for each in text.split(",")) if key}
+
+
+def _format_pairs(pairs: Mapping[str, str]) -> str:
+    return ",".join(f"{key}={value}" for key, value in sorted(pairs.items()))
 
 
 def mark_member(set_id: str) -> Obj:
@@ -59,8 +94,7 @@ def mark_stale(set_id: str, kept_claim: str) -> Obj:
 
 def clear_marks() -> Obj:
     """Return the merge patch after which a single server may start on a claim."""
-    annotations = dict.fromkeys((ANNOTATION_COPY, ANNOTATION_PRIMARY, ANNOTATION_STRAY, *_OF_A_MEMBER))
-    return {"metadata": {"labels": {LABEL_SET: None}, "annotations": annotations}}
+    return write_marks(Marks())
 
 
 def choose_disk(claims: Iterable[Obj], kept_claim: str) -> list[tuple[str, Obj]]:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from hamgr.agent import ActionContext, ActionResult, Ocf
+from hamgr.kube.claim_marks import STALE, read_marks
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, Invalid, KubeError, NotFound
 from hamgr.kube.objects import (
     ANNOTATION_ANSWERED,
@@ -49,7 +50,7 @@ from hamgr.kube.pods import (
     unready_run,
 )
 from hamgr.kube.references import missing_reference
-from hamgr.kube.volumes import UnusableVolume, attachments_among, claims_of, is_for_one_writer
+from hamgr.kube.volumes import UnusableVolume, attachments_among, claims_of, is_for_one_writer, written_claims
 from hamgr_agents.admission import find_refusal
 from hamgr_agents.departure import why_not_departed
 from hamgr_agents.fit import explain_broken_affinity, explain_misfit, find_other_nodes
@@ -429,7 +430,7 @@ class PodStart(PodBase):
         return claims, attached
 
     def _missing(self, ctx: ActionContext, pod: Obj) -> str:
-        """The claim, Secret or ConfigMap that the pod needs and that does not exist; empty: all are there."""
+        """The claim, Secret or ConfigMap that the pod needs and that is missing or stale; empty: all are there."""
         namespace = ctx.text("namespace")
 
         def read(kind: Kind, name: str, namespace: str) -> Obj | None:
@@ -440,8 +441,13 @@ class PodStart(PodBase):
 
         for claim in claims_of(pod):
             with contextlib.suppress(Forbidden):
-                if read(PVC, claim, namespace) is None:
+                if (found := read(PVC, claim, namespace)) is None:
                     return f"{PVC.name} {namespace}/{claim}, needed for a volume, does not exist"
+                if read_marks(found).copy == STALE and claim in written_claims(pod):
+                    return (
+                        f"claim {namespace}/{claim} is stale. Replace it with an empty one for a replica, or run "
+                        f"`hamgr use-disk {claim} --accept-loss -n {namespace}` if no later copy is left"
+                    )
         return missing_reference(pod, read)
 
     def _unbound(self, ctx: ActionContext, pod: Obj) -> str:

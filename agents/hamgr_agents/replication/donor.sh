@@ -33,7 +33,24 @@ beyond() { # the transactions of the binary log that a server with this gtid_bin
         keep && use && /^SET TIMESTAMP=/ { print use; use = "" }
         keep || /^(SET @@session[.]|\/\*!\\C )/' # as in export.sh
 }
-if [ "$asked" = init-file ]; then # as prepare.sh found it in my.cnf
+unsafe_tables() { # MyISAM, Aria, CSV and ARCHIVE, by their files: that needs no privilege, and opens no table
+    find . -mindepth 2 \( -path './mysql/*' -o -path './sys/*' -o -path './hamgr-saved/*' -o -path './hamgr-incoming/*' \) -prune -o \
+        \( -name '*.MYD' -o -name '*.MAD' -o -name '*.CSV' -o -name '*.ARZ' \) ! -name '#sql*' -print 2>/dev/null |
+        sed 's,^\./,,; s,\.[A-Z]*$,,; s,#P#.*,,; s,/,.,'
+}
+if [ "$asked" = damage ]; then # name: how often the server's container has crashed, which prepare.sh does not see
+    cd "$HAMGR_DATA"
+    tables=$(cat hamgr-damaged 2>/dev/null) || :
+    if [ -e hamgr-crashed ] || { [ "$name" != 0 ] && [ "$name" != "$(cat "$HAMGR_RUN/crashes" 2>/dev/null)" ]; }; then
+        tables=$({ printf '%s\n' "$tables"; unsafe_tables; } | sort -u | sed '/^$/d')
+        if [ -z "$tables" ] || { printf '%s\n' "$tables" >"hamgr-damaged.$$" && mv "hamgr-damaged.$$" hamgr-damaged && sync -f .; }; then
+            rm -f hamgr-crashed
+            printf %s "$name" >"$HAMGR_RUN/crashes"
+        fi
+    fi
+    printf '%s' "$tables" | awk 'NR <= 10 { names = names " " $0 } END { print NR; print names }'
+    exit 0
+elif [ "$asked" = init-file ]; then # as prepare.sh found it in my.cnf
     cat "$HAMGR_DATA/hamgr-ignored-init-file" 2>/dev/null || :
     exit 0
 elif [ -n "$asked" ]; then

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.record import Copies, SetRecord, from_json
 from hamgr_agents.replication.recovery import loss_order
 from hamgr_agents.replication.steps import Source
@@ -75,7 +76,8 @@ class Group:
 
     locate(number): how that one is asked now; raises Away. disk(number): which disk it has; empty: not known.
     seed(number): by which order its pod has had its data replaced; empty: by none. resource, node: of this
-    instance, as commands take them.
+    instance, as commands take them. damage(number): of one that answers; raises what sessions raise.
+    stray_writes(number): why its disk may differ from the master's, whatever its GTIDs say; empty: it does not.
     """
 
     me: int
@@ -90,6 +92,8 @@ class Group:
     seed: Callable[[int], str] = lambda _number: ""
     resource: str = "SET"
     node: str = "NODE"
+    damage: Callable[[int], Damage] = lambda _number: Damage()
+    stray_writes: Callable[[int], str] = lambda _number: ""
 
     @property
     def loss_order(self) -> str:

@@ -190,6 +190,20 @@ def has_commit_guard(pod: Mapping[str, Any]) -> bool:
     return any(each["name"] == _GUARD for container in pod["spec"]["containers"] for each in container.get("env") or [])
 
 
+def reports_damage(pod: Mapping[str, Any]) -> bool:
+    """Return whether the pod's sidecar can tell what a crash has damaged. That of an earlier release cannot."""
+    return any("hamgr-damaged" in word for container in pod["spec"]["containers"] for word in _words(container))
+
+
+def count_crashes(pod: Mapping[str, Any], container: str) -> int:
+    """Return how often the server's container was restarted, or 0 if its last run ended cleanly."""
+    name = _container(pod["spec"], container)["name"]
+    for status in (pod.get("status") or {}).get("containerStatuses") or ():
+        if status["name"] == name and ((status.get("lastState") or {}).get("terminated") or {}).get("exitCode"):
+            return int(status.get("restartCount", 0))
+    return 0
+
+
 def reports_as(pod: Mapping[str, Any]) -> tuple[str, str] | None:
     """The `report_user` and `report_host` of the server in an instance's pod: its set, and which instance it is.
     None: it was not told."""

@@ -258,6 +258,7 @@ seed() {
     cp "$incoming/hamgr-positions.sql" "$run/positions.sql"
     once "$run/positions.sql" "$@"
     [ -z "${HAMGR_REPLACED:-}" ] || note hamgr-replaced "$HAMGR_REPLACED" # nothing is left of what that start would undo
+    rm -f "$data/hamgr-crashed" "$data/hamgr-damaged"
     note hamgr-seeded "${HAMGR_SEED:-new}"
     rm "$incoming/hamgr-complete" # first: with it and without hamgr-emptied, the next run would empty the disk again
     sync -f "$data"
@@ -302,6 +303,8 @@ noted "$HAMGR_INIT_FILE" "$HAMGR_AT_START" || note "$HAMGR_INIT_FILE" "$HAMGR_AT
 noted hamgr-export.sh "${HAMGR_EXPORT:-}" || note hamgr-export.sh "${HAMGR_EXPORT:-}" || : # the disk may be full
 ignored=$(configured_init_file "$@")
 noted hamgr-ignored-init-file "$ignored" || note hamgr-ignored-init-file "$ignored" || :
+# A clean shutdown removes both files. donor.sh finds the tables that the crash may have damaged.
+if [ -e "$data/ibtmp1" ] || [ -e "$data/ddl_recovery.log" ]; then note hamgr-crashed '' || :; fi
 have_it_recover
 [ ! -d "$saved" ] || find "$saved" -mindepth 1 -maxdepth 1 -name 'reseeded-*' -mtime +30 -exec rm -rf {} +
 if [ -e "$incoming/hamgr-complete" ] || { [ ! -d "$data/mysql" ] && [ -n "${HAMGR_DONORS:-}" ]; } ||

@@ -51,6 +51,7 @@ from hamgr_agents.replication.steps import (
     why_unfit,
     write_mark,
 )
+from hamgr_agents.replication.tending import fetch_from, find_disqualifying_damage
 from hamgr_agents.replication.versions import is_read_only
 from hamgr_agents.replication.view import Seen, look, replication
 from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
@@ -77,6 +78,10 @@ class SetBack(Refused):
     """The master lacks what it has had."""
 
 
+class Damaged(Refused):
+    """The master has crashed with tables that are not crash-safe, and a replica has every acknowledged write."""
+
+
 class StillApplying(Refused):
     """It has everything, and takes its time to apply it: the old master's disk may be there before."""
 
@@ -92,15 +97,37 @@ class Promoted:
     failover: str = ""
 
 
-def promote(group: Group, until: float, accepted_by: str = "", *, patient: bool = True) -> Promoted:
+def promote(
+    group: Group, until: float, accepted_by: str = "", *, patient: bool = True, may_give_way: bool = True
+) -> Promoted:
     """Make this instance the master, if that loses nothing. until: on the monotonic clock.
 
     patient: of one that lags, whether it goes on applying until then, or soon raises StillApplying: nothing else of the
-    set is started before its first promotion has ended. Raises Refused, and what sessions raise.
+    set is started before its first promotion has ended. may_give_way: of a damaged master, whether it raises Damaged.
+    Raises Refused, and what sessions raise.
     """
     record = group.record()
+    if may_give_way and not accepted_by:
+        _give_way_if_damaged(group, record)
     done = _promote(group, record, until, accepted_by, patient=patient or bool(accepted_by))
     return replace(done, has_all=not (accepted_by or record.master is None or record.anew or record.is_guess))
+
+
+def _give_way_if_damaged(group: Group, record: SetRecord) -> None:
+    """Raise Damaged if this instance is the master on record, and should not resume."""
+    if record.master != group.me or record.alone or not (damage := group.damage(group.me)) or not damage.is_certain:
+        return
+
+    def is_heir(number: int) -> bool:
+        seen = group.look_at(number)
+        is_whole = seen.replication is not None and not why_not_promotable(seen, record, number)
+        is_synced = not may_have_lost_relay_log(group, record, number, seen) and group.has_its_disk(record, number)
+        return is_whole and is_synced and not (group.stray_writes(number) or group.damage(number))
+
+    armed = [n for n in group.others() if n in record.armed and n not in group.lost and n not in record.excluded]
+    heirs = [number for number, found in each_at_once(is_heir, armed).items() if found is True]
+    if heirs and group.look_at(group.me).read_only:
+        raise Damaged(f"{group.names[group.me]} gives way to {group.name(heirs[0])}: {damage}", heirs[0])
 
 
 def _promote(group: Group, record: SetRecord, until: float, accepted_by: str, *, patient: bool) -> Promoted:
@@ -289,6 +316,10 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
     filtered = own.why_no_copy(had_filter=True) if own.filters() or group.me in record.incomplete else ""
     if filtered and not accepted_by:
         raise Refused(f"{name} is not promoted: {filtered}", master)
+    flaw = group.stray_writes(group.me) or find_disqualifying_damage(group, group.me, master)
+    if flaw and not accepted_by:
+        raise Refused(f"{name} is not promoted: {flaw}", master)
+    is_relief = handover is None and bool(find_disqualifying_damage(group, master, group.me))
     if record.is_outdated(master_follows=seen.follows_an_instance()):
         if own.replication is not None and accepted_by:
             return _by_order(group, session, record, until, accepted_by)
@@ -297,11 +328,15 @@ def _take_over(group: Group, session: Session, master: int, seen: Seen, until: f
                 f"{name} and {old} have both replicated from another instance, which must return first: {_OLDER}"
             )
         has_all = not seen.state.beyond(own.state)  # what it has written itself, it need not wait for
+    if is_relief and own.replication is not None and not own.has().covers(last):
+        fetch_from(group, session, record, seen)
     while not has_all and not applied(session, last, min(left(until), _SLICE_S)):
         now = look(session)
         missing = now.has().lacks(last)
         if missing and (now.replication is None or now.replication.io == "No"):
             raise Refused(f"{name} receives nothing from {old}, and lacks {missing} of its transactions", master)
+        if left(until) <= 0 and is_relief:
+            raise StillApplying(f"{name} is still applying the transactions of {old}, which a crash has damaged")
         if left(until) <= 0:
             raise Refused(f"{name} has not caught up with {old} in time: {old} remains the master", master)
     stop_receiving(session)  # read-only does not bind root: from now on that is not acknowledged here any more
@@ -474,6 +509,8 @@ def _succeed(
     judged = judge(record, group.me, heard, missing | former, accepted_by, group.loss_order)
     if not isinstance(judged, Promote):
         raise Refused(judged.reason, judged.better, has_more=judged.has_more)
+    if not accepted_by:
+        _prefer_undamaged(group, heard)
     now, began = replication(session), time.monotonic()
     applies = now is not None and (now.sql or not accepted_by)
     # What it has written itself, it need not wait for.
@@ -492,6 +529,14 @@ def _succeed(
     _become_master(group, session, own, behind, by_order=bool(accepted_by), proof=find_proof(group, record))
     old = group.names.get(record.master or 0, "the old primary")
     return Promoted(judged.reason, judged.lost, failover=name_failover(old, record.term + 1) if is_failover else "")
+
+
+def _prefer_undamaged(group: Group, heard: Mapping[int, Heard]) -> None:
+    """Raise Refused if this replica is damaged, and an undamaged one has as much."""
+    for number, other in sorted(heard.items()):
+        is_able = number != group.me and not (other.trouble or other.apart) and other.has.covers(heard[group.me].has)
+        if is_able and (damage := find_disqualifying_damage(group, group.me, number)):
+            raise Refused(f"{group.names[group.me]} is not promoted: {damage}", number)
 
 
 def _former_master(record: SetRecord) -> str:
@@ -597,9 +642,8 @@ def _as_heard(group: Group, record: SetRecord, number: int, seen: Seen, unapplie
     if unapplied is not None:  # others may have all of that, and be promoted
         return Heard(group.names[number], unapplied.has, str(unapplied), is_errant, seen.applied, seen.state)
     stuck_at = seen.applied if seen.replication is not None and seen.replication.broken else None
-    return Heard(
-        group.names[number], seen.has(), why_not_promotable(seen, record, number), is_errant, stuck_at, seen.state
-    )
+    trouble = why_not_promotable(seen, record, number) or group.stray_writes(number)
+    return Heard(group.names[number], seen.has(), trouble, is_errant, stuck_at, seen.state)
 
 
 def why_not_promotable(seen: Seen, record: SetRecord, number: int) -> str:

@@ -19,6 +19,7 @@ from hamgr_agents.sql import tls_context
 _ANSWER_S = 1.0
 _LINE = 1000
 _LISTED = 10  # as in donor.sh
+_ESCAPED = re.compile("@(00[2-7][0-9a-f])")  # punctuation in the name of a table's file
 _PHASES = {"receiving": "{} MiB received", "preparing": "{} MiB received, being prepared"}
 
 
@@ -73,6 +74,15 @@ def ledger_entry(sidecar: Sidecar, name: str, beyond: Writers | None = None) -> 
 def ignored_init_file(sidecar: Sidecar) -> str:
     """Return the init_file of the server's my.cnf. Empty: it has none, or the pod is too old to say. Raises OSError."""
     return _ask(sidecar, "init-file", 1)[0]
+
+
+def list_damaged_tables(sidecar: Sidecar, crashes: int) -> tuple[int, list[str]]:
+    """Return how many tables a crash may have damaged, and the first of them. Raises OSError, ValueError.
+
+    crashes: how often the server's container was restarted, or 0 if its last run ended cleanly.
+    """
+    count, names = _ask(sidecar, f"damage {crashes}", 2)
+    return int(count), [_ESCAPED.sub(lambda found: chr(int(found[1], 16)), name) for name in names.split()]
 
 
 def _ask(sidecar: Sidecar, request: str, lines: int) -> list[str]:

@@ -16,6 +16,7 @@ from hamgr_agents.replication.continuity import (
     record_exclusion,
     was_reset,
 )
+from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.group import Away, Group, NoPod, each_at_once
 from hamgr_agents.replication.gtid import Position, Writers, highest, new_mark, position
 from hamgr_agents.replication.record import LOST, Cause, SetRecord
@@ -406,6 +407,10 @@ def tend_replica(group: Group, since: Since) -> State:
             broken=True,
             kind=ReplicaState.DIVERGED,
         )
+    if (stray := group.stray_writes(group.me)) and group.me not in record.excluded:
+        _disarm(group, record, seen)
+        told = f"kept out: {stray}; `hamgr reseed {group.names[group.me]}` replaces its data with a copy"
+        return State(told, told, broken=True, kind=ReplicaState.DIVERGED)
     if seen.applies_and_waits():
         with writing(group.locate(group.me), group.admit, TURN_S) as session:
             apply_without_waiting(session)
@@ -458,6 +463,12 @@ def tend_replica(group: Group, since: Since) -> State:
         if seen.state.has_parted(master.state) and not master.read_only:  # by its numbers it could follow all the same
             _disarm(group, record, seen)
         return _diverged(group, record, apart, master.state.before_marks(seen.state))
+    damage = find_disqualifying_damage(group, group.me, record.master)
+    if damage and damage.is_certain:
+        if not master.read_only:
+            _disarm(group, record, seen)
+        told = f"{damage}, so it needs a new copy of the data"
+        return State(told, told, broken=True, stranded=not master.read_only)
     if trouble := _ends_here(group, record.master, seen.replication, since):
         if any(words in trouble for words in _FOREIGN):
             return replace(_diverged(group, record, seen.state, master.state), told=f"kept out: {trouble}")
@@ -483,7 +494,21 @@ def tend_replica(group: Group, since: Since) -> State:
             return State(str(error), str(error))
     elif not master.read_only:
         _note_disk(group, record, seen)
-    return _state(group, record, seen, since, "", master.written)
+    state = _state(group, record, seen, since, "", master.written)
+    return replace(state, told=str(damage), fit=False) if damage and state.fit else state
+
+
+def find_disqualifying_damage(group: Group, number: int, rival: int) -> Damage:
+    """Return an instance's damage, unless its rival is damaged too. Both must answer."""
+    damage = group.damage(number)
+    return Damage() if not damage or group.damage(rival) else damage
+
+
+def fetch_from(group: Group, session: Session, record: SetRecord, master: Seen) -> None:
+    """Have this replica follow a master that takes no writes, to get the end of its binary log. Raises NotYet."""
+    seen = look(session)
+    if not _follows(group, record, seen.replication) and not _reconnected(group, session, record):
+        _rejoin(group, session, record, seen, master)
 
 
 def _needs_position_repair(group: Group, seen: Seen, since: Since) -> bool:

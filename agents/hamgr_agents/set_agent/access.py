@@ -9,22 +9,49 @@ from math import inf
 
 from hamgr.executor.agent import PREVIEW, ActionContext
 from hamgr.executor.sets import STOPPED
+from hamgr.kube.claim_marks import Marks, read_marks
 from hamgr.kube.errors import KubeError, NotFound, Unavailable
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_INSTANCE, LABEL_RESOURCE, POD, Obj, is_terminating
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_INSTANCE, LABEL_RESOURCE, POD, PVC, Obj, is_terminating, uid_of
 from hamgr.kube.pods import address_of, has_ended
-from hamgr.kube.volumes import UnusableVolume
+from hamgr.kube.volumes import UnusableVolume, claims_of
+from hamgr_agents.audit import format_tables, list_fragile_tables
 from hamgr_agents.mariadb import MariaDbAgent
 from hamgr_agents.observation import access, is_blind, volume_behind
 from hamgr_agents.reachability import find_witness
+from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.group import Away, Group, NoPod, Terms
-from hamgr_agents.replication.instance_pod import CERTIFICATES, SEEDED, certificates_of, data_claim, reports_as
-from hamgr_agents.replication.sidecar import Sidecar
-from hamgr_agents.set_agent.init_container import preparation_variable
+from hamgr_agents.replication.instance_pod import (
+    CERTIFICATES,
+    SEEDED,
+    certificates_of,
+    count_crashes,
+    data_claim,
+    reports_as,
+    reports_damage,
+)
+from hamgr_agents.replication.sidecar import Sidecar, list_damaged_tables
+from hamgr_agents.set_agent.init_container import preparation_id, preparation_variable
 from hamgr_agents.set_agent.parameters import copy_port_of, replica_user_of
-from hamgr_agents.sql import TOO_MANY_CONNECTIONS, Login, authorities, code_of, is_not_allowed, is_refused_login, said
+from hamgr_agents.sql import (
+    TOO_MANY_CONNECTIONS,
+    Login,
+    Session,
+    authorities,
+    code_of,
+    is_not_allowed,
+    is_refused_login,
+    said,
+)
 
 _SECRET_S = 10.0  # how long a password is believed to be as it was read
 _SECRET_AGAIN_S = 1.0  # to read it again; writes may wait meanwhile
+_DAMAGE_S = 3.0  # until a sidecar is asked again that has reported damage, or has refused the connection
+_SILENT_SIDECAR_S = 60.0  # each try holds up a monitor
+
+
+def is_ordered_by_operator(order: str) -> bool:
+    """Return whether a person asked for this reseed, and not an agent."""
+    return bool(order) and not order.startswith("hamgr ")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +67,7 @@ class SetAccess(MariaDbAgent):
         super().__init__()
         self._guard = threading.Lock()
         self._absent_keys: dict[tuple[str, str, str], float] = {}  # until when they are not looked for again
+        self._damage: dict[tuple[str, int], tuple[object, float, Damage]] = {}  # of which run, and until when
         self._passwords: dict[tuple[str, str, str], Cached] = {}
 
     def _is_up(self, ctx: ActionContext, number: int) -> bool:
@@ -93,7 +121,46 @@ class SetAccess(MariaDbAgent):
             seed=lambda number: next((preparation_variable(pod, SEEDED) for pod in self._running(ctx, number)), ""),
             resource=ctx.resource,
             node=ctx.node,
+            damage=lambda number: self._find_damage(ctx, number, secret),
+            stray_writes=lambda number: self._read_marks(ctx, number)[1].stray_writes,
         )
+
+    def _read_marks(self, ctx: ActionContext, number: int) -> tuple[str, Marks]:
+        """Return the claim of a running instance that the leader has marked, and its marks."""
+        for name in (name for pod in self._running(ctx, number) for name in claims_of(pod)):
+            if (claim := access(ctx).cache.get(PVC, name, ctx.text("namespace"))) and read_marks(claim).copy:
+                return name, read_marks(claim)
+        return "", Marks()
+
+    def _find_damage(self, ctx: ActionContext, number: int, key: str) -> Damage:
+        """Ask the sidecar once for each run of an undamaged server. key: the replicas' password."""
+        pod = next(self._running(ctx, number), None)
+        if pod is None or not reports_damage(pod):
+            return Damage()
+        crashes = count_crashes(pod, ctx.text("container"))
+        run = uid_of(pod), crashes, preparation_id(pod)
+        asked, until, damage = self._damage.get((ctx.resource, number), (None, 0.0, Damage()))
+        if asked == run and (until > ctx.clock() or is_blind(ctx)):
+            return damage
+        try:
+            count, tables = list_damaged_tables(self._sidecar(ctx, pod, key), crashes)
+            damage, pause_s = (Damage(format_tables(tables, count)), _DAMAGE_S) if count else (Damage(), inf)
+        except (OSError, ValueError, KeyError, KubeError) as error:
+            pause_s = _SILENT_SIDECAR_S if isinstance(error, TimeoutError) else _DAMAGE_S
+            if asked != run or not damage.is_certain:
+                damage = self._guess_damage(ctx, pod)
+        self._damage[ctx.resource, number] = run, ctx.clock() + pause_s, damage
+        return damage
+
+    def _guess_damage(self, ctx: ActionContext, pod: Obj) -> Damage:
+        import pymysql
+
+        try:
+            with Session(self.login(ctx, pod)) as session:
+                tables = list_fragile_tables(session)
+        except (pymysql.MySQLError, OSError):  # too many to list in time
+            return Damage("tables that are not crash-safe", is_certain=False)
+        return Damage(format_tables(tables) if tables else "", is_certain=False)
 
     def _locate(self, ctx: ActionContext, number: int, name: str) -> Login:
         """Raises Away."""

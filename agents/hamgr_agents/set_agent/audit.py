@@ -6,16 +6,18 @@ from math import inf
 
 from hamgr.executor.agent import ActionContext
 from hamgr.kube.errors import KubeError
-from hamgr.kube.objects import PVC, SERVICE, uid_of
+from hamgr.kube.objects import PVC, SERVICE, name_of, namespace_of, uid_of
 from hamgr.kube.replica_exposure import explain_exposure
 from hamgr_agents.audit import Findings, audit_failover_settings, audit_replication_settings
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import access
 from hamgr_agents.replication.binlog_space import audit_binlog_space
+from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.instance_pod import DONOR, data_claim, has_commit_guard
 from hamgr_agents.replication.sidecar import ignored_init_file
 from hamgr_agents.replication.view import GUARD_SESSION, Seen
 from hamgr_agents.set_agent.access import SetAccess
+from hamgr_agents.set_agent.init_container import preparation_variable
 from hamgr_agents.sql import Session, said
 
 _GUARD_RECONNECT_S = 10.0
@@ -49,6 +51,17 @@ class InstanceAudit(SetAccess):
             found += audit_failover_settings(session)
         found += self._audit_init_file(ctx, may_ask=unless_stalled is not None)
         return found + Findings(notes=(_SYNC_COST,) if ctx.flag("sync_relay_log") else ())
+
+    def _audit_damage(self, ctx: ActionContext, damage: Damage, *, is_master: bool) -> Findings:
+        pod = next(self._running(ctx, ctx.number or 0), None)
+        if not damage or pod is None:
+            return Findings()
+        if not damage.is_certain:
+            return Findings((f"{damage}: let hamgrd reach the pod's copy_port",))
+        note = f"{preparation_variable(pod, 'HAMGR_DATA')}/hamgr-damaged"
+        dismiss = f"`kubectl exec -n {namespace_of(pod)} {name_of(pod)} -c {DONOR} -- rm {note}`"
+        remedy = "Switch over to an undamaged replica, or restore the rows" if is_master else "Check those rows"
+        return Findings((f"{damage}. {remedy} and end this warning with {dismiss}",))
 
     def _find_exposure(self, ctx: ActionContext) -> str | None:
         """Return which Services send clients to this replica regardless of its role, with the remedy."""

@@ -27,6 +27,13 @@ def preparation_run(pod: Obj) -> object:
     return next(((each.get("state") or {}).get("running") or None for each in found if each["name"] == PREPARE), None)
 
 
+def preparation_id(pod: Obj) -> str:
+    """Return what tells its last finished run from others: it runs again after a reboot of the node."""
+    found = (pod.get("status") or {}).get("initContainerStatuses") or []
+    ended = ((each.get("state") or {}).get("terminated") or {} for each in found if each["name"] == PREPARE)
+    return str(next(ended, {}).get("finishedAt", ""))
+
+
 def finished_preparation(pod: Obj) -> tuple[float, float] | None:
     """Return how many seconds the preparation took and how many ago it succeeded, or None if it has not."""
     for status in (pod.get("status") or {}).get("initContainerStatuses") or []:

@@ -11,6 +11,7 @@ from hamgr.executor.ocf import RUNS, Ocf
 from hamgr.executor.sets import (
     AILING,
     ALONE,
+    DAMAGED,
     EXPOSED,
     MISCONFIGURED,
     NOTE,
@@ -37,11 +38,12 @@ from hamgr_agents.replication.accounts import keep_replica_account
 from hamgr_agents.replication.group import Away, Group
 from hamgr_agents.replication.instance_pod import reports_as
 from hamgr_agents.replication.isolation import part_from_lost_master
-from hamgr_agents.replication.promotion import Refused, SetBack, note_events, promote
+from hamgr_agents.replication.promotion import Damaged, Refused, SetBack, note_events, promote
 from hamgr_agents.replication.steps import NotYet, read_certificates, set_events
 from hamgr_agents.replication.tending import TURN_S, stop_reconnecting, tend_master, tend_replica
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.replication.view import Seen, look, still_receives
+from hamgr_agents.set_agent.access import is_ordered_by_operator
 from hamgr_agents.set_agent.attributes import (
     SCORE_MASTER,
     instance_attributes,
@@ -54,13 +56,14 @@ from hamgr_agents.set_agent.audit import InstanceAudit
 from hamgr_agents.set_agent.divergence import DivergenceLedger
 from hamgr_agents.set_agent.roles import InstanceRoles
 from hamgr_agents.set_agent.start import InstanceStart
+from hamgr_agents.set_agent.stray_writes import StrayWrites
 from hamgr_agents.sql import Session, end_late_session, is_silence, said, writing
 
 _STUCK_S = 1.0  # a commit that has waited so long for a replica is not just on its way
 _HOUR_S = 3600.0
 
 
-class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit):
+class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAudit, StrayWrites):
     """The actions `monitor`, `notify`, `reload-agent` and `witness`."""
 
     def __init__(self) -> None:
@@ -187,6 +190,11 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                     result, rc=Ocf.RUNNING_PROMOTED, attributes=instance_attributes(ctx, SCORE_MASTER, "", "")
                 )
             record = group.record()
+            damage = group.damage(group.me)
+            findings = self._audit_damage(ctx, damage, is_master=record.master == group.me) + findings
+            result = replace(
+                result, attributes={**result.attributes, f"{DAMAGED}{ctx.instance}": damage.tables or None}
+            )
             if ctx.interval_ms and promoted and not writable and record.master == group.me:
                 result = replace(result, reason=promote(group, time.monotonic() + ctx.left_s()).reason, acted=True)
                 writable = True
@@ -212,10 +220,13 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
                 # Whoever has to accept a loss wants to know since when.
                 acted = result.acted or (state.alone and not record.alone and bool(group.record().alone))
                 return replace(result, rc=Ocf.RUNNING_PROMOTED, reason=reason, attributes=attributes, acted=acted)
+            self._unmark_new_copy(ctx, group)
             state = self._end_late_clients(ctx, group, record, tend_replica(group, self._since))
+            if ctx.interval_ms and record.master != group.me:
+                state = self._end_misrouted_clients(ctx, group, state)
         except Unavailable:  # nothing can be said then
             raise
-        except SetBack as error:  # in its pod: while it has the role, no order and no replica could take that
+        except (SetBack, Damaged) as error:  # while it has the role, no order and no replica could take that
             return replace(result, rc=Ocf.FAILED_PROMOTED, reason=str(error))
         except (pymysql.MySQLError, OSError, Away, NotYet, Refused, ValueError, KeyError, KubeError) as error:
             if probes and seen is None and self.is_master(ctx):
@@ -235,7 +246,10 @@ class InstanceMonitor(InstanceStart, InstanceRoles, DivergenceLedger, InstanceAu
         )
         may_replace = (ctx.text("on_divergence") == "reseed" and not state.older) or "order_reseed" in ctx.meta
         saved = self._read_ledger(ctx, state, group.terms.password) if ctx.interval_ms else None
-        if saved is not None and (state.stranded or (state.apart and may_replace)):
+        _, marks = self._read_marks(ctx, group.me)
+        is_asked = is_ordered_by_operator(ctx.meta.get("order_reseed", ""))
+        is_kept = bool(marks.stray_writes or marks.exposed_by) and not is_asked
+        if saved is not None and not is_kept and (state.stranded or (state.apart and may_replace)):
             attributes[f"{SEED}{ctx.instance}"] = state.told
         attributes |= saved or {}
         reason = result.reason if result.acted else state.told

@@ -16,7 +16,7 @@ from hamgr_agents.observation import access, waiting
 from hamgr_agents.replication.group import Away, Group, NoPod
 from hamgr_agents.replication.isolation import isolate_master
 from hamgr_agents.replication.late_clients import LateClients
-from hamgr_agents.replication.promotion import Refused, StillApplying, demote, promote
+from hamgr_agents.replication.promotion import Damaged, Refused, StillApplying, demote, promote
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.steps import NotYet
 from hamgr_agents.replication.switchover import check_successor, handover_budget_s
@@ -60,6 +60,7 @@ class InstanceRoles(SetAccess):
         self._refused: dict[str, _Refusal] = {}
         self._joining: set[str] = set()  # instances that have followed no primary since their start
         self._applying: dict[str, float] = {}
+        self._resumes_until: dict[str, float] = {}  # damaged masters that have given way
         self._late_clients: dict[str, LateClients] = {}  # by instance, since its last demotion
 
     def _score(self, ctx: ActionContext, record: SetRecord, state: State) -> int | str | None:
@@ -133,7 +134,14 @@ class InstanceRoles(SetAccess):
         with self._guard:
             patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
         try:
-            done = promote(self._group(ctx), time.monotonic() + ctx.left_s(), accepted_by, patient=patient)
+            until, may_give_way = (
+                time.monotonic() + ctx.left_s(),
+                ctx.clock() >= self._resumes_until.get(ctx.instance, 0),
+            )
+            done = promote(self._group(ctx), until, accepted_by, patient=patient, may_give_way=may_give_way)
+        except Damaged as error:  # only once: if the replica does not take over, a damaged master is better than none
+            self._resumes_until[ctx.instance] = ctx.clock() + 2 * _REFUSED_S
+            return self._not_promoted(ctx, error, accepted_by)
         except StillApplying as error:  # next time beside the start of the old master's disk
             with self._guard:
                 self._applying[ctx.instance] = ctx.clock() + _REFUSED_S

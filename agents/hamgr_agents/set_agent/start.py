@@ -9,11 +9,12 @@ from hamgr.cib.instances import RELUCTANT
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.sets import FIT, PROMOTED, Peer
+from hamgr.kube.claim_marks import read_marks
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, Obj, annotations_of, name_of, uid_of
+from hamgr.kube.objects import LABEL_CLUSTER, LABEL_RESOURCE, POD, PV, PVC, Obj, annotations_of, name_of, uid_of
 from hamgr.kube.pods import Judgment, PodState, address_of, delete_gracefully, has_ended, judge_pod
-from hamgr.kube.volumes import UnusableVolume, before_scaling, volume_of
+from hamgr.kube.volumes import UnusableVolume, before_scaling, claims_of, volume_of
 from hamgr_agents.mariadb import port_of
 from hamgr_agents.observation import Due, access, volume_behind, waiting
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError, TemplateNotThere
@@ -30,7 +31,7 @@ from hamgr_agents.replication.instance_pod import (
 )
 from hamgr_agents.replication.record import SetRecord, from_json
 from hamgr_agents.replication.sidecar import copy_progress
-from hamgr_agents.set_agent.access import Cached, SetAccess
+from hamgr_agents.set_agent.access import Cached, SetAccess, is_ordered_by_operator
 from hamgr_agents.set_agent.attributes import SCORE_NEVER, instance_attributes
 from hamgr_agents.set_agent.init_container import (
     finished_preparation,
@@ -137,9 +138,10 @@ class InstanceStart(SetAccess):
         donors = [_donor_at(ctx, peer.pod_ip) for peer in _choose_donors(ctx, record)]
         if record.master is not None and not donors and not (record.anew and record.master == number):
             donors = [NOBODY]  # an empty disk must not become an empty database beside one that has data
-        return with_instance(
-            template, Instance(number, self._replaced(ctx, record), _reseed_request(ctx, record), donors), server
-        )
+        seed = _reseed_request(ctx, record)
+        if seed and not is_ordered_by_operator(seed) and _has_stray_writes(ctx, template):
+            seed = ""  # it was requested before those writes
+        return with_instance(template, Instance(number, self._replaced(ctx, record), seed, donors), server)
 
     def park(self, ctx: ActionContext) -> ActionResult:
         """Refused while something is to be done to the data once: a parked pod starts at some time later, when that may
@@ -274,6 +276,11 @@ def _reseed_request(ctx: ActionContext, record: SetRecord) -> str:
         peer.number == record.master != ctx.number and peer.role == PROMOTED and not peer.lost for peer in ctx.peers
     )
     return ctx.meta.get("order_reseed", "") if is_led else ""
+
+
+def _has_stray_writes(ctx: ActionContext, template: Obj) -> bool:
+    claims = (access(ctx).cache.get(PVC, name, ctx.text("namespace")) for name in claims_of(template))
+    return any(read_marks(claim).stray_writes for claim in claims if claim)
 
 
 def _choose_donors(ctx: ActionContext, record: SetRecord) -> list[Peer]:

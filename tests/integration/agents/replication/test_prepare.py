@@ -24,7 +24,13 @@ from fixtures.replicated_set import ReplicatedSet, Writer, started
 from fixtures.waiting import wait_until
 from hamgr_agents.replication.gtid import position
 from hamgr_agents.replication.settings import INIT_FILE, at_start, replica_account, server_arguments
-from hamgr_agents.replication.sidecar import Sidecar, copy_progress, ignored_init_file, ledger_entry
+from hamgr_agents.replication.sidecar import (
+    Sidecar,
+    copy_progress,
+    ignored_init_file,
+    ledger_entry,
+    list_damaged_tables,
+)
 from hamgr_agents.sql import Session
 
 pytestmark = [
@@ -658,3 +664,30 @@ def test_the_sidecar_names_an_init_file_of_my_cnf(databases):
             config.write_text(f"[mariadb]\n{line}\nport = 1\n")
             prepare(server, f"--defaults-file={config}")
             assert ignored_init_file(sidecar(address)) == path
+
+
+def test_only_a_crash_marks_tables_as_damaged_and_only_a_copy_removes_the_mark(databases: Databases) -> None:
+    made = started(databases, 2)
+    primary, replica = made.databases
+    engines = {"`my-isam`": "MyISAM", "aria": "Aria", "safe": "InnoDB"}
+    primary.sql(*(f"CREATE TABLE app.{name} (id INT PRIMARY KEY) ENGINE={each}" for name, each in engines.items()))
+    replica.sql(f"DO MASTER_GTID_WAIT('{made.look(0).written}', 4)", "SHUTDOWN")
+    assert replica.process is not None
+    replica.process.wait(30)
+    damaged = (2, ["app.aria", "app.my-isam"])
+    with donor(replica) as address, donor(primary) as source:
+        prepare(replica)
+        assert list_damaged_tables(sidecar(address), 0) == (0, [])
+        replica.start()
+        replica.kill()
+        prepare(replica)
+        assert list_damaged_tables(sidecar(address), 0) == list_damaged_tables(sidecar(address), 0) == damaged
+        made.gone = {1}
+        wait_until(lambda: made.tend(0) and not made.look(0).waits)
+        prepare(replica, seed="again", donors=source)
+        prepare(replica)
+        assert list_damaged_tables(sidecar(address), 0) == (0, [])
+
+        assert list_damaged_tables(sidecar(source), 1) == damaged  # its container has crashed
+        (primary.data / "hamgr-damaged").unlink()
+        assert list_damaged_tables(sidecar(source), 1) == (0, [])

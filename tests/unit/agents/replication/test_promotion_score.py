@@ -10,10 +10,11 @@ from unittest.mock import MagicMock, Mock
 import pymysql
 import pytest
 from hamgr_agents.mariadb_replicated import ReplicatedMariaDbAgent
+from hamgr_agents.replication.damage import Damage
 from hamgr_agents.replication.group import NoPod
 from hamgr_agents.replication.gtid import writers
 from hamgr_agents.replication.instance_pod import PREPARE
-from hamgr_agents.replication.promotion import Refused, _last_of
+from hamgr_agents.replication.promotion import Damaged, Refused, _last_of
 from hamgr_agents.replication.record import Handover, SetRecord
 from hamgr_agents.replication.sidecar import Summary
 from hamgr_agents.replication.tending import State
@@ -23,6 +24,7 @@ from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.executor.registry import Registry
 from hamgr.executor.sets import PROMOTED, UNPROMOTED, UNWATCHED, Peer
+from hamgr.kube.claim_marks import Marks
 from hamgr.kube.errors import NotFound
 
 MASTER, REPLICA = Peer("db:0", 0, "n1", PROMOTED), Peer("db:1", 1, "n2", UNPROMOTED)
@@ -286,7 +288,7 @@ def test_a_copy_is_asked_for_once_the_ledger_is_written_or_cannot_be(
     monkeypatch.setattr(
         "hamgr_agents.set_agent.divergence.ledger_entry", Mock(side_effect=[None, TimeoutError(), entry])
     )
-    monkeypatch.setattr(agent, "_group", Mock())
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
     monkeypatch.setattr(agent, "_running", lambda *_: iter([{**pods[0], "metadata": {"uid": "u"}, "spec": {}}]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     for wanted in (set(), set(), {"seed-db:1", *told}):
@@ -313,7 +315,7 @@ def test_a_replica_that_is_written_to_on_and_on_gets_its_copy_and_few_files(monk
         monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
     monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
     monkeypatch.setattr("hamgr_agents.set_agent.divergence.ledger_entry", ledger_entry)
-    monkeypatch.setattr(agent, "_group", Mock())
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
     monkeypatch.setattr(agent, "_running", lambda *_: iter([pod]))
     ctx = ActionContext("db", "n2", {"on_divergence": "reseed"}, instance="db:1", interval_ms=1000)
     assert [monitor(0), monitor(100)] == [(None, False), ("diverged-0-2-7", True)]
@@ -356,3 +358,26 @@ def test_an_error_that_is_seen_twice_with_hours_or_another_leader_between_has_no
     assert [lasts_s(0), lasts_s(4), lasts_s(3600), lasts_s(4)] == [0, 4, 0, 4]
     registry.begin_term()
     assert lasts_s(4) == 0
+
+
+@pytest.mark.parametrize(("order", "is_reseeded"), [("", False), ("hamgr 17", False), ("anna 17", True)])
+def test_only_an_operator_has_a_disk_with_stray_writes_reseeded(monkeypatch, order, is_reseeded):
+    agent = ReplicatedMariaDbAgent()
+    for name in ("Session", "end_late_session", "drift"):
+        monkeypatch.setattr(f"hamgr_agents.set_agent.monitor.{name}", MagicMock())
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.look", lambda _: MagicMock(version="11.8.2"))
+    monkeypatch.setattr("hamgr_agents.set_agent.monitor.tend_replica", lambda *_: State("purged", stranded=True))
+    monkeypatch.setattr(agent, "_group", lambda _: Mock(damage=lambda _: Damage()))
+    monkeypatch.setattr(agent, "_running", lambda *_: iter(()))
+    monkeypatch.setattr(agent, "_read_marks", lambda *_: ("data", Marks(stray_writes="a foreign server")))
+    ctx = ActionContext("db", "n2", instance="db:1", interval_ms=1000, meta={"order_reseed": order})
+    assert ("seed-db:1" in agent._tend_server(ctx, ActionResult(Ocf.OK)).attributes) == is_reseeded
+
+
+def test_a_damaged_primary_gives_way_only_once(monkeypatch):
+    agent, promote = ReplicatedMariaDbAgent(), Mock(side_effect=Damaged("db:0 gives way to db:1", 1))
+    monkeypatch.setattr("hamgr_agents.set_agent.roles.promote", promote)
+    monkeypatch.setattr(agent, "_group", lambda _: None)
+    for now in (1000.0, 1061.0):
+        agent.promote(ActionContext("db", "n1", instance="db:0", clock=lambda now=now: now))
+    assert [call.kwargs["may_give_way"] for call in promote.call_args_list] == [True, False]

@@ -1,0 +1,26 @@
+"""What a crash means for an instance with tables that are not crash-safe.
+
+Such a table may lack rows that the binary log has, so equal GTIDs no longer prove equal data. A damaged instance
+neither takes over nor stays a replica while an undamaged one has every acknowledged write. Otherwise it counts like any
+other, and its data is not replaced.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Damage:
+    """tables: those that may lack rows, for people; empty: none. is_certain: False if a crash cannot be ruled out."""
+
+    tables: str = ""
+    is_certain: bool = True
+
+    def __bool__(self) -> bool:
+        return bool(self.tables)
+
+    def __str__(self) -> str:
+        if self.is_certain:
+            return f"it has crashed, and may have lost rows of {self.tables}"
+        return f"hamgr cannot ask its container hamgr-donor whether a crash has damaged {self.tables}"
