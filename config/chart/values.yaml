@@ -86,6 +86,9 @@ networkPolicy:
 
 # ValidatingAdmissionPolicies: what hamgrd's account may create, and who may use the claims of its databases.
 admissionPolicies: false
+# ValidatingAdmissionPolicies that refuse a manifest which would start a server on a disk of a replicated set or on a stale
+# one, or send writers to a replica. Once installed they stay, also after an uninstall (docs/replication-safety.md).
+guardSets: true
 
 # Permissions for `snapshot_class` of the agent `volume`, in `namespaces`: create and delete VolumeSnapshots, and create claims.
 snapshots: false

@@ -132,6 +132,7 @@ _NO_OBSTACLES = {
     **_declare(WARNING, YES, "disk-unprobed node-unreachable resource-unreachable set-in-one-zone zone-stops-writes"),
     # The data or the clients are at risk, with or without a failover.
     **_declare(CRITICAL, YES, "replica-exposed two-servers unsupported-server writes-wait"),
+    **_declare(CRITICAL, YES, "set-overridden stray-writes"),
     **_declare(WARNING, YES, "disk-doubled disk-shared drbd-unsafe writes-unsafe"),
     # hamgr stops or fences these pods by itself.
     **_declare(CRITICAL, YES, "late-pod misnamed-instance stray-instance unknown-instance unwatched-instance"),
@@ -147,7 +148,7 @@ _NOTICES = """
     heartbeats-blocked ignores-sigterm kubelet-port-closed labels-unseen last-resort-node load-balancer-mode
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
-    template-changed unprotected webhooks-unseen workload-managed
+    set-unguarded template-changed unprotected webhooks-unseen workload-managed
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

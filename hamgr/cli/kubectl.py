@@ -31,7 +31,7 @@ from hamgr.store.store import Store
 NAMESPACE = "hamgr-system"
 _OPTIONS = {"--context": "context", "--kubeconfig": "kubeconfig", "-n": "namespace", "--namespace": "namespace"}
 _OPTIONS |= {"--cluster": "cluster", "--hamgr-namespace": "hamgr_namespace"}
-_ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release", "replicate", "unreplicate")
+_ABOUT_WORKLOADS = ("protect", "unprotect", "adopt", "release", "replicate", "unreplicate", "use-disk")
 _HELP = """\
 Options of the plugin, allowed anywhere: -n/--namespace (the workload's), --context, --kubeconfig, --cluster (if there
 are several) and --hamgr-namespace (default: that of -n if hamgr runs there, else hamgr-system). For events and fence

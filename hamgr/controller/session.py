@@ -41,6 +41,7 @@ from hamgr.controller.leader import Leader
 from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
+from hamgr.controller.set_guard.watch import SetWatch
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
@@ -155,6 +156,7 @@ class LeaderSession:
         self._has_file = False  # whether etcd has had a cluster file, readable or not
         self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
         self._checkup = Checkup(parts, deps, self._background, leadership)
+        self._sets = SetWatch(parts, deps, self._background)
         self._reporter = Reporter(
             *(parts, self._leader, leadership, deps.cache, self._parking.wanted),
             submit=self._reports.submit,
@@ -372,7 +374,7 @@ class LeaderSession:
 
         news: whether anything has happened in this round.
         """
-        news = news or self._has_decided or bool(self._parts.transitions.all)
+        news = self._sets.take_news() or news or self._has_decided or bool(self._parts.transitions.all)
         for_resources = (
             self._parking.clear_the_way,
             self._parking.warm_up,
@@ -384,6 +386,7 @@ class LeaderSession:
             self._advance_protection,
             *(for_resources if self._has_file else ()),  # the default file is no reason to release a claim or a pod
             self._pull_images,
+            self._sets.advance,
             self._tend_chores,
             lambda: self._activity.publish(news=news),
             lambda: self._reporter.publish(news=self._checkup.advance() or news),

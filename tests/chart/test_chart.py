@@ -132,6 +132,12 @@ def test_each_namespace_gets_the_rights_of_the_manifest_for_systemd():
     assert policy["spec"]["validations"][0]["expression"] == "request.namespace in ['shop', 'books']"
 
 
+@pytest.mark.parametrize(("values", "count"), [({}, 8), ({"guardSets": None}, 8), ({"guardSets": False}, 0)])
+def test_sets_are_guarded_by_default_with_policies_that_outlive_an_uninstall(values, count):
+    found = [each["metadata"] for each in rendered(THREE | values)[0] if each["kind"].startswith("ValidatingAdm")]
+    assert [each["annotations"]["helm.sh/resource-policy"] for each in found] == ["keep"] * count
+
+
 @pytest.mark.parametrize(("values", "namespaces"), [(THREE, []), (WHOLE, ["books", "books", "shop", "shop"])])
 def test_the_rights_for_snapshots_are_given_only_where_they_are_wanted(values, namespaces):
     found = [each["metadata"] for each in rendered(values)[0] if each["metadata"]["name"] == "hamgrd-snapshots"]

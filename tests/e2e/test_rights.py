@@ -118,7 +118,9 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
     admission.append(("validatingadmissionpolicies", "get"))
     # The stand-in has none of these kinds, so it records no request for them.
     for_refusals = {Right("", "admissionregistration.k8s.io", resource, verb) for resource, verb in admission}
-    assert granted() - set().union(*map(used, asked)) <= {*for_refusals, for_nodes_without_hamgrd}
+    scales = {Right("default", "apps", f"{plural}/scale", "patch") for plural in ("deployments", "statefulsets")}
+    for_sets = {*scales, Right("default", "", "services", "patch")}  # test_set_guard.py uses them
+    assert granted() - set().union(*map(used, asked)) <= {*for_refusals, *for_sets, for_nodes_without_hamgrd}
 
 
 def assert_that_kubernetes_was_told(live) -> None:

@@ -167,6 +167,13 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
     verbs: [get]
+  # To stop a server that a manifest has started on a disk of a replicated set, and to restore a Service's selector.
+  - apiGroups: [apps]
+    resources: [deployments/scale, statefulsets/scale]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [patch]
   # For the doctor: a budget may forbid every eviction of a pod without a controller.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]

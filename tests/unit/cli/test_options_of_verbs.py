@@ -39,7 +39,7 @@ ORDER = (
     "unmanage",
     "unstandby",
 )
-WITHOUT_DOCUMENT = ("import", "verify", "web")  # a file, a sentence with an exit code, a page
+WITHOUT_DOCUMENT = ("import", "verify", "use-disk", "web")  # a file, sentences with an exit code, a page
 WITHOUT_DOCUMENT += (
     "adopt",
     "release",
@@ -49,7 +49,7 @@ WITHOUT_DOCUMENT += (
     "switch-profile",
     "relay",
 )  # progress, a byte stream
-FREE = ("id", "value", "changes", "workload")  # what no list of names has
+FREE = ("id", "value", "changes", "workload", "claim")  # what no list of names has
 
 
 def walk(command: click.Command, name: str = "") -> Iterator[tuple[str, click.Command]]:
