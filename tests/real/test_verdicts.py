@@ -7,7 +7,7 @@ import pytest
 from fixtures.protected_cluster import ProtectedCluster
 from hamgr_sandbox.plain_workloads import KV_SERVER, make_deployment, make_stateful_set
 
-from hamgr.api.codes import NO, WAIT, YES
+from hamgr.api.codes import NO, UNSURE, WAIT, YES
 from hamgr.api.verdict import Verdicts
 from hamgr.kube.objects import POD, namespace_of
 from hamgr.kube.pods import is_ready, node_of
@@ -26,10 +26,11 @@ SETUPS = {
     "claim": YES,
     "adopted": YES,
     "full-quota": YES,
-    "policy-on-sender": YES,
+    "policy-on-sender": f"{UNSURE} (admission-unsure)",
     "preempting": YES,
     "no-room": f"{WAIT} (no-room)",
     "backup": f"{WAIT} (claim-wanted)",
+    "second-writer": f"{NO} (disk-contested)",
     "node-selector": f"{NO} (no-second-node)",
     "host-port": f"{NO} (no-second-node)",
     "anti-affinity": f"{NO} (no-second-node)",
@@ -131,7 +132,10 @@ def start_workloads(cluster):
 
 
 def add_obstacles(cluster):
-    disk = {"name": "data", "persistentVolumeClaim": {"claimName": "data-backup"}}
+    def make_waiting_pod(name, **mount):
+        disk = {"name": "data", "persistentVolumeClaim": {"claimName": f"data-{name}"}}
+        return make_idle_pod(name, OTHERS[0], [disk], volumeMounts=[{"name": "data", "mountPath": "/data", **mount}])
+
     by_controller = "request.userInfo.username.startsWith('system:serviceaccount:kube-system:')"
     cluster.apply(
         [
@@ -143,7 +147,8 @@ def add_obstacles(cluster):
             *(make_idle_pod("no-room", node, **_WITH_SEAT) for node in OTHERS),
             *(make_idle_pod("host-port", node, **CONTAINERS["host-port"]) for node in OTHERS),
             *(make_idle_pod("anti-affinity", node) for node in OTHERS),
-            make_idle_pod("backup", OTHERS[0], [disk], volumeMounts=[{"name": "data", "mountPath": "/data"}]),
+            make_waiting_pod("backup", readOnly=True),
+            make_waiting_pod("second-writer"),
         ]
     )
     cluster.kubectl("label", "namespace", "pod-security", "pod-security.kubernetes.io/enforce=restricted")
@@ -183,16 +188,21 @@ def test_every_yes_fails_over_and_no_other_could_have(cluster):
     def list_moved():
         return {name for name, node in list_serving(cluster).items() if node != HOST}
 
-    able = {name for name in SETUPS if SETUPS[name] == YES}
+    able = {name for name in SETUPS if SETUPS[name].startswith((YES, UNSURE))}
     cluster.sandbox.crash(HOST)
     cluster.until(lambda: list_moved() >= able)
-    kept = {name for name in SETUPS if SETUPS[name].endswith(("(unstartable)", "(image-missing)"))} - {*ADOPTED}
+    kept = {
+        name for name in SETUPS if SETUPS[name].endswith(("(unstartable)", "(image-missing)", "(disk-contested)"))
+    } - {*ADOPTED}
     assert {name for name, node in list_serving(cluster).items() if node == HOST} >= kept
 
     # An operator's order overrides hamgr's own holds, so that what stays down does so because of its obstacle.
     cluster.run_plugin("fence", HOST, "--yes", "--anyway", check=False)
     cluster.until(
-        lambda: {name for name, node in list_serving(cluster).items() if node == HOST} <= {"no-deletion", *ADOPTED}
+        lambda: (
+            {name for name, node in list_serving(cluster).items() if node == HOST}
+            <= {"no-deletion", "second-writer", *ADOPTED}
+        )
     )
     time.sleep(STAYS_DOWN_S)
     assert {name for name in list_moved() if SETUPS[name].startswith(NO)} == set()
