@@ -21,21 +21,27 @@ def make_service(name: str, label: str = "app") -> Obj:
 
 
 def make_deployment(
-    name: str, container: Obj = KV_SERVER, *, volumes: Sequence[str] = ("data",), mode: str = "ReadWriteOnce"
+    name: str,
+    container: Obj = KV_SERVER,
+    *,
+    volumes: Sequence[str] = ("data",),
+    mode: str = "ReadWriteOnce",
+    strategy: str = "Recreate",
 ) -> list[Obj]:
-    """Return the claims, named VOLUME-NAME, then the Service, then the Deployment."""
-    workload = _make_workload("Deployment", name, container, volumes, {"strategy": {"type": "Recreate"}})
+    """Return the claims, named VOLUME-NAME, then the Service, then the Deployment. An empty strategy is the default."""
+    spec = {"strategy": {"type": strategy}} if strategy else {}
+    workload = _make_workload("Deployment", name, container, volumes, spec)
     workload["spec"]["template"]["spec"]["volumes"] = [
         {"name": each, "persistentVolumeClaim": {"claimName": f"{each}-{name}"}} for each in volumes
     ]
     return [*(make_claim(f"{each}-{name}", mode) for each in volumes), make_service(name), workload]
 
 
-def make_stateful_set(name: str, replicas: int) -> list[Obj]:
+def make_stateful_set(name: str, replicas: int, container: Obj = KV_SERVER) -> list[Obj]:
     """Return a Service for each pod, then the StatefulSet."""
     spec = {"replicas": replicas, "serviceName": name, "volumeClaimTemplates": [make_claim("data")]}
     services = (make_service(f"{name}-{number}", "statefulset.kubernetes.io/pod-name") for number in range(replicas))
-    return [*services, _make_workload("StatefulSet", name, KV_SERVER, ("data",), spec)]
+    return [*services, _make_workload("StatefulSet", name, container, ("data",), spec)]
 
 
 def _make_workload(kind: str, name: str, container: Obj, volumes: Sequence[str], spec: Obj) -> Obj:

@@ -9,18 +9,27 @@ from contextlib import closing
 from http.client import HTTPConnection
 
 import pytest
+from fixtures.postgres import make_postgres, writing_to_postgres
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
 from fixtures.real_cluster import PATIENCE_S, SYSTEM
 from fixtures.server_reports import watch_sandbox
 from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Peer
-from hamgr_sandbox.plain_workloads import make_deployment
+from hamgr_sandbox.plain_workloads import KV_SERVER, PORT, make_deployment
 from hamgr_sandbox.real.control import REGISTRY_PORT
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import node_of
 
 pytestmark = pytest.mark.timeout(900)
+
+DATABASES = ("mariadb", "postgres")
+MARIADB = KV_SERVER | {
+    "image": "mariadb:1",
+    "args": ["mariadbd", f"--port={PORT}"],
+    "env": [{"name": "MARIADB_ROOT_PASSWORD", "value": "change-me"}],
+    "volumeMounts": [{"name": "data", "mountPath": "/var/lib/mysql"}],
+}
 
 
 @pytest.fixture(scope="module")
@@ -74,15 +83,41 @@ def test_an_operator_needs_only_the_charts_role(cluster):
     assert "No check found an obstacle" in cluster.run_plugin_as("jo", "doctor")
 
 
-def test_each_node_crashes_in_turn_and_no_write_is_lost(cluster, clients):
+@pytest.fixture
+def databases(cluster):
+    """A MariaDB and a PostgreSQL with Kubernetes' default strategy, on the node of the key-value server."""
+    others = [node for node in cluster.sandbox.node_names if node != find_host(cluster)]
+    cluster.kubectl("cordon", *others)
+    cluster.apply(make_deployment("mariadb", MARIADB, strategy=""))
+    cluster.apply(make_deployment("postgres", make_postgres(), strategy=""))
+    for name in DATABASES:
+        cluster.find_user(f"data-{name}")
+    cluster.kubectl("uncordon", *others)
+    for name in DATABASES:
+        cluster.run_plugin("protect", f"deployment/{name}", "--yes")
+    cluster.await_whole(3)
+    yield
+    cluster.kubectl("delete", "deployments", *DATABASES)
+    cluster.await_whole(1)
+
+
+@pytest.mark.usefixtures("databases")
+def test_a_mariadb_and_a_postgresql_lose_no_write_when_each_node_crashes_in_turn(cluster, clients):
+    strategies = cluster.kubectl("get", "deployments", *DATABASES, "--output=jsonpath={..strategy.type}")
+    assert strategies.split() == ["RollingUpdate"] * 2
     crashed = []
-    for turn in range(2):
-        crashed.append(node := find_host(cluster))
-        with clients.writing(f"crash{turn}-"):
-            cluster.sandbox.crash(node)
-        print(f"crash of {node}: no write for {clients.find_longest_gap('shop').took_s:.1f} s")
-        cluster.sandbox.start(node)
-        cluster.await_whole(1)
+    with cluster.writing_rows("mariadb") as mariadb, writing_to_postgres(cluster, "postgres", "row") as postgres:
+        for turn in range(2):
+            (node,) = {node_of(cluster.find_user(f"data-{name}")) for name in ("shop", *DATABASES)}
+            crashed.append(node)
+            with clients.writing(f"crash{turn}-"):
+                cluster.sandbox.crash(node)
+            cluster.await_rows(mariadb)
+            cluster.await_rows(postgres)
+            print(f"crash of {node}: no write for {clients.find_longest_gap('shop').took_s:.1f} s")
+            cluster.sandbox.start(node)
+            cluster.await_whole(3)
+    print(f"MariaDB has kept all {len(mariadb.acknowledged())} rows, PostgreSQL all {len(postgres.acknowledged())}")
     assert sorted(crashed) == cluster.sandbox.node_names
 
 

@@ -3,16 +3,14 @@
 import os
 import re
 import shlex
-import subprocess
-from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 import pytest
 import yaml
+from fixtures.postgres import make_postgres, writing_to_postgres
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
-from hamgr_sandbox.campaign.client import Client
 from hamgr_sandbox.examples import EXAMPLES
-from hamgr_sandbox.plain_workloads import KV_SERVER, PORT, make_deployment, make_stateful_set
+from hamgr_sandbox.plain_workloads import make_deployment, make_stateful_set
 
 from hamgr.kube.objects import POD, name_of
 from hamgr.kube.pods import node_of
@@ -23,17 +21,6 @@ MANIFESTS = Path(os.environ.get("HAMGR_MANIFESTS") or EXAMPLES / "plain-deployme
 OBJECTS = {each["kind"]: each for each in yaml.safe_load_all(MANIFESTS.read_text())}
 CLAIM, SERVICE = name_of(OBJECTS["PersistentVolumeClaim"]), name_of(OBJECTS["Service"])
 MARIADB = f"deployment/{name_of(OBJECTS['Deployment'])}"
-START_POSTGRES = f"""
-PATH=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1):$PATH
-as_user="setpriv --reuid=nonroot --regid=nonroot --clear-groups"
-if [ ! -d /data/pg ]; then
-    install -d -o nonroot /data/pg /wal/pg
-    $as_user initdb --username=postgres --waldir=/wal/pg /data/pg
-    echo "host all all all trust" >> /data/pg/pg_hba.conf
-fi
-exec $as_user postgres -D /data/pg -h '*' -p {PORT} -k ''
-"""
-POSTGRES = KV_SERVER | {"image": "postgres", "command": ["/bin/sh", "-ec", START_POSTGRES]}
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +34,8 @@ def cluster(tmp_path_factory):
         others = [node for node in made.sandbox.node_names if node != host]
         made.kubectl("cordon", *others)
         made.apply(OBJECTS.values())
-        made.apply(make_deployment("postgres", POSTGRES, volumes=("data", "wal"), mode="ReadWriteOncePod"))
+        postgres = make_postgres(wal="/wal/pg")
+        made.apply(make_deployment("postgres", postgres, volumes=("data", "wal"), mode="ReadWriteOncePod"))
         assert {node_of(made.find_user(claim)) for claim in (CLAIM, "data-postgres")} == {host}
         made.kubectl("uncordon", *others)
         assert "--allow-replicas" in made.run_plugin("protect", "statefulset/ring", "--yes", check=False)
@@ -55,31 +43,6 @@ def cluster(tmp_path_factory):
         made.run_plugin("protect", MARIADB, "--yes")
         made.kubectl("label", "pvc/data-postgres", "hamgr.io/protect=true")
         yield made
-
-
-@contextmanager
-def writing_to_postgres(cluster, prefix):
-    host, port = cluster.find_address("postgres")
-
-    def query(sql, timeout=3):
-        command = ["psql", "-h", host, "-p", str(port), "-U", "postgres", "-qAtc", sql]
-        try:
-            return subprocess.run(command, capture_output=True, text=True, check=True, timeout=timeout).stdout
-        except subprocess.SubprocessError as error:
-            raise ConnectionError from error
-
-    def write(key, _value):
-        return int(query(f"CREATE TABLE IF NOT EXISTS log (k text); INSERT INTO log VALUES ('{key}') RETURNING 1"))
-
-    client = Client(lambda: nullcontext(write), prefix)
-    client.start()
-    try:
-        cluster.await_rows(client)
-        yield
-        cluster.await_rows(client)
-    finally:
-        client.stop()
-    assert {each.key for each in client.acknowledged()} <= set(query("SELECT k FROM log", 60).split())
 
 
 @pytest.mark.parametrize(("fault", "repair"), [("crash", "start"), ("partition", "heal")])
@@ -90,7 +53,11 @@ def test_all_serve_again_while_the_node_is_away(cluster, fault, repair):
     closed, target = (node for node in cluster.sandbox.node_names if node != host)
     cluster.kubectl("cordon", closed)  # so that the next fault hits all three again
     ring = KeyValueClients(cluster, ["ring-0", "ring-1", "ring-2"])
-    with cluster.writing_rows(SERVICE), writing_to_postgres(cluster, fault), ring.writing(fault, inside=host):
+    with (
+        cluster.writing_rows(SERVICE),
+        writing_to_postgres(cluster, "postgres", fault),
+        ring.writing(fault, inside=host),
+    ):
         getattr(cluster.sandbox, fault)(host)
     assert {node_of(cluster.find_user(claim)) for claim in claims} == {target}
     getattr(cluster.sandbox, repair)(host)
