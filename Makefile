@@ -132,11 +132,11 @@ campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox wi
 	@$(BIN)/python -m hamgr_sandbox.campaign $(BACK_END) $(if $(SET),--set $(SET)) $(if $(SEED),--seed $(SEED),--count $(or $(N),20) --first $(or $(FIRST),1)) $(CAMPAIGN_ARGS)
 
 .PHONY: campaign-protected campaign-protected-bugs tutorial
-campaign-protected: setup-real ## N (30) fault schedules against protected workloads, with hamgr from its chart (FIRST=123 N=1 repeats one; PROFILE=light)
-	HAMGR_PROFILE=$(PROFILE) HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -rP tests/real/test_protect_campaign.py $(PYTEST_ARGS)
+campaign-protected: setup-real ## N (30) schedules of operators' actions and faults against protected workloads, on the light profile (FIRST=123 N=1 repeats one; PROFILE=etcd)
+	HAMGR_PROFILE=$(PROFILE) HAMGR_SEED=$(or $(FIRST),1) HAMGR_SCHEDULES=$(or $(N),30) tools/test-real -s --tb=short tests/real/test_protect_campaign.py $(PYTEST_ARGS)
 
-campaign-protected-bugs: setup-real ## plant two bugs in a copy of the source, and check that the protected campaign's audits detect both
-	@$(BIN)/python -m hamgr_sandbox.campaign.protected_bugs
+campaign-protected-bugs: setup-real ## check that the protected campaign finds two bugs of an earlier release, and two planted ones (BUG=released or planted)
+	@$(BIN)/python -m hamgr_sandbox.campaign.protected_bugs $(BUG)
 
 tutorial: setup-real ## run the tutorial and the task pages, and write the commands' output into them (root)
 	HAMGR_WRITE_DOCS=1 $(BIN)/pytest -q tests/e2e/test_tutorial.py

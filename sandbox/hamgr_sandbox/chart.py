@@ -20,11 +20,11 @@ NAMESPACE = "hamgr-system"
 _TIMEOUT_S = 600.0
 
 
-def install_chart(sandbox: Sandbox, *arguments: str) -> None:
-    """Install or upgrade the release `hamgr`, with these arguments for Helm. Raises SandboxError."""
+def install_chart(sandbox: Sandbox, *arguments: str, source: Path = CHECKOUT) -> None:
+    """Install or upgrade the release `hamgr` from a source tree, with these arguments for Helm. Raises SandboxError."""
     if find_etcd().version >= (3, 5, 11):  # it has the chart's default probe paths
         arguments = ("--set=etcd.livenessPath=,etcd.readinessPath=", *arguments)
-    chart = str(CHECKOUT / "config/chart"), f"--values={CHECKOUT / 'sandbox/chart-values.yaml'}"
+    chart = str(source / "config/chart"), f"--values={source / 'sandbox/chart-values.yaml'}"
     run_client(
         "helm", sandbox.kubeconfig, "upgrade", "--install", f"--namespace={NAMESPACE}", "hamgr", *chart, *arguments
     )

@@ -1,177 +1,101 @@
-"""Random fault schedules against protected workloads: `make campaign-protected`.
+"""Random schedules of operators' actions and faults against protected workloads: `make campaign-protected`.
 
-Each schedule takes away a node that runs one of them and a plain twin, and returns it before, during or after the
-fence. Nobody helps afterwards. The audits: no second writer, no lost write, no taint left, a status that names the
-running pods, an incident that covers the client's longest gap, and no outage longer than the twin's plus one ordinary
-failover.
+HAMGR_SEEDS lists the seeds, in place of HAMGR_SEED and HAMGR_SCHEDULES. HAMGR_RELEASE names a commit whose chart and
+image to install. HAMGR_FAILOVER_S is the time of an ordinary failover, which is otherwise measured in each cluster.
 """
 
-import json
 import os
-import random
 import time
-from typing import NamedTuple
+from contextlib import ExitStack, nullcontext
+from math import inf
+from pathlib import Path
 
 import pytest
-from fixtures.failover_audits import audit_incident, audit_twin
-from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
-from fixtures.real_cluster import SYSTEM
-from hamgr_sandbox.plain_workloads import make_deployment, make_stateful_set
+from fixtures.protected_campaign.cluster import CampaignCluster
+from fixtures.protected_campaign.faults import closing_kubelet_ports
+from fixtures.protected_campaign.play import Play
+from fixtures.protected_campaign.schedules import describe_coverage, draw_schedule, make_ordinary_crash
+from fixtures.releases import install_release
 
-from hamgr.kube.objects import NODE, POD, VOLUME_ATTACHMENT, is_terminating, name_of, uid_of
-from hamgr.kube.pods import node_of
-from hamgr.kube.volumes import claims_of
-
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 FIRST, COUNT = int(os.environ.get("HAMGR_SEED", "1")), int(os.environ.get("HAMGR_SCHEDULES", "2"))
-PROFILE = os.environ.get("HAMGR_PROFILE") or "etcd"
-WORKLOADS = {"shop": "default/deployment/shop"} | dict.fromkeys(("ring-0", "ring-1"), "default/statefulset/ring")
-REPAIRS = {"crash": "start", "shutdown": "start", "partition": "heal", "freeze": "thaw"}
-RETURNS = ("at the verdict", "after a pause", "at the taint", "during the detach", "after the failover")
-DELETIONS = ("", "", "", "at once", "later")
-DRIVER_ERRORS = ("", "", "attach", "detach")
-SECOND_FAULTS = ("", "", "", "leader replaced", "apiserver", "attacher", "scheduler", "controllers")
+SEEDS = [int(seed) for seed in os.environ.get("HAMGR_SEEDS", "").split()] or range(FIRST, FIRST + COUNT)
+PROFILE = os.environ.get("HAMGR_PROFILE") or "light"
+RESULTS = Path(os.environ.get("HAMGR_RESULTS") or "build/campaign-protected")
+RESET_S = 30
 
 
-class Schedule(NamedTuple):
-    fault: str
-    returns: str
-    deletion: str = ""
-    driver_errors: str = ""
-    second_fault: str = ""
+class Campaign:
+    """Keeps a cluster for as long as the schedules want its size and leave it whole."""
+
+    def __init__(self, directories, release):
+        self._directories, self._release = directories, release
+        self._running, self._cluster, self._nodes, self._failover_s = ExitStack(), None, 0, inf
+        self.played = []
+
+    def close(self):
+        self._cluster = None
+        self._running.close()
+
+    def play(self, schedule):
+        if self._cluster is None or self._nodes != schedule.nodes:
+            self._start_cluster(schedule.nodes)
+        play = self._run(schedule, self._failover_s)
+        self.played.append(schedule)
+        return play
+
+    def _start_cluster(self, nodes):
+        self.close()
+        cluster = CampaignCluster(self._directories.mktemp("campaign") / "sandbox", PROFILE, nodes, self._release)
+        self._running.enter_context(cluster.installed())
+        cluster.await_hamgr()
+        self._cluster, self._nodes = cluster, nodes
+        if known := os.environ.get("HAMGR_FAILOVER_S"):
+            self._failover_s = float(known)
+            return
+        play = self._run(make_ordinary_crash(nodes), inf)
+        if play.found or self._cluster is None:
+            self.close()
+            pytest.fail(f"an ordinary crash was not clean: see {RESULTS / 'seed-0'}")
+        self._failover_s = max(gap.took_s for gap in play.gaps)
+        print(f"an ordinary failover on {nodes} nodes takes {self._failover_s:.1f} s")
+
+    def _run(self, schedule, failover_s):
+        cluster, began, is_whole = self._cluster, time.monotonic(), False
+        print(f"\n{schedule}")
+        try:
+            with closing_kubelet_ports(cluster, schedule.closed_ports) if schedule.closed_ports else nullcontext():
+                play = Play(cluster, schedule, RESULTS / f"seed-{schedule.seed}")
+                play.run(failover_s)
+                print(*play.summary, *play.found, sep="\n")
+                cluster.delete_workloads()
+            is_whole = cluster.within(RESET_S, cluster.is_idle)
+        finally:
+            if not is_whole:
+                self.close()
+        print(f"seed {schedule.seed}: {'FAILED' if play.found else 'clean'} after {time.monotonic() - began:.0f} s")
+        return play
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with ProtectedCluster(tmp_path_factory.mktemp("campaign") / "sandbox", PROFILE).installed() as made:
-        made.apply([*make_deployment("shop", volumes=("data", "logs")), *make_stateful_set("ring", 2)])
-        for node in made.sandbox.node_names:  # in a schedule's time, Kubernetes would not move it anyway
-            twin = make_deployment(f"twin-{node}")
-            twin[-1]["spec"]["template"]["spec"]["nodeSelector"] = {"kubernetes.io/hostname": node}
-            made.apply(twin)
-        made.kubectl("annotate", "statefulset/ring", "hamgr.io/allow-replicas=true")
-        made.kubectl("label", "deployment/shop", "statefulset/ring", "hamgr.io/protect=true")
-        made.await_whole(2)
+def campaign(tmp_path_factory):
+    with pytest.MonkeyPatch.context() as patch:
+        release = None
+        if commit := os.environ.get("HAMGR_RELEASE"):
+            directory = tmp_path_factory.mktemp("release")
+            patch.setenv("HAMGR_OLD_RELEASE", str(install_release(commit, directory)))
+            release = directory / "source"
+        made = Campaign(tmp_path_factory, release)
         yield made
+        made.close()
+    print(f"\n{describe_coverage(made.played)}")
 
 
-@pytest.fixture(scope="module")
-def clients(cluster):
-    return KeyValueClients(cluster, WORKLOADS)
-
-
-@pytest.fixture(scope="module")
-def failover_s(cluster, clients):
-    """The time of an ordinary failover in this cluster, unless HAMGR_FAILOVER_S has it from an earlier part."""
-    if known := os.environ.get("HAMGR_FAILOVER_S"):
-        return float(known)
-    hosts = [node_of(cluster.find_user(f"data-{service}")) for service in WORKLOADS]
-    node = max(hosts, key=lambda host: host == cluster.status().leader)
-    with clients.writing("ordinary-"):
-        play(cluster, clients, node, Schedule("crash", "after the failover"), random.Random(0))
-    took_s = max(clients.find_longest_gap(service).took_s for service in WORKLOADS)
-    print(f"an ordinary failover takes {took_s:.1f} s")
-    return took_s
-
-
-def is_detaching(cluster, node):
-    attachments = cluster.request("get", VOLUME_ATTACHMENT.collection())["items"]
-    return any(is_terminating(each) and each["spec"]["nodeName"] == node for each in attachments)
-
-
-def list_servers(cluster, node):
-    return [pod for pod in cluster.pods("") if node_of(pod) == node and claims_of(pod)]
-
-
-def shut_down(cluster, node):
-    """As a graceful node shutdown: the CSI plugin ends first, then the pods, then the machine. The disks stay."""
-    cluster.sandbox.host(node).kill_service("csi", stay_down=True)
-    cluster.request("patch", NODE.path(node), {"spec": {"unschedulable": True}})
-    for pod in list_servers(cluster, node):
-        cluster.request("delete", POD.path(name_of(pod), "default"))
-    cluster.until(lambda: all(pod["status"]["phase"] != "Running" for pod in list_servers(cluster, node)))
-    cluster.sandbox.crash(node)
-
-
-def strike_again(cluster, fault, chance):
-    """Return for how long the fault can hold up any failover."""
-    if fault == "leader replaced":
-        leader = cluster.status().leader
-        for pod in cluster.ready_pods():
-            if node_of(pod) == leader and "etcd" not in name_of(pod):
-                cluster.kubectl("delete", SYSTEM, "pod", name_of(pod), "--grace-period=1", "--wait=false")
-    elif fault:
-        cluster.sandbox.freeze(fault)
-        cluster.later(frozen_s := chance.uniform(0.5, 3), lambda: cluster.sandbox.thaw(fault))
-        return frozen_s
-    return 0.0
-
-
-def play(cluster, clients, node, schedule, chance):
-    """Return for how long the other faults can hold up any failover."""
-    sandbox, (fault, returns, deletion, driver_errors, second_fault) = cluster.sandbox, schedule
-    if returns == "during the detach":
-        sandbox.storage.hang("detach")
-    shut_down(cluster, node) if fault == "shutdown" else getattr(sandbox, fault)(node)
-    errors_s, is_deleted = chance.uniform(5, 9) if driver_errors else 0.0, False
-    try:
-        if driver_errors:
-            sandbox.storage.fail(driver_errors, errors_s)
-        if is_deleted := deletion == "at once":
-            cluster.request("delete", NODE.path(node))
-        if returns in ("at the verdict", "after a pause"):
-            time.sleep(chance.uniform(1.5, 3) if returns == "at the verdict" else chance.uniform(3, 10))
-        elif is_deleted:
-            cluster.until(lambda: any(each.code == "workload-down" for each in cluster.status().found))
-        else:
-            cluster.until(lambda: node in cluster.list_tainted())
-        if deletion and not is_deleted:
-            is_deleted = cluster.request("delete", NODE.path(node))
-        held_s = strike_again(cluster, second_fault, chance)
-        if returns == "during the detach":
-            cluster.until(lambda: is_detaching(cluster, node))
-        elif returns == "after the failover":
-            clients.await_service()
-    finally:
-        getattr(sandbox, REPAIRS[fault])(node)
-        if is_deleted and REPAIRS[fault] != "start":
-            sandbox.kill_kubelet(node)  # a kubelet registers its Node only when it starts
-        if returns == "during the detach":
-            time.sleep(hung_s := chance.uniform(0, 3))
-            errors_s += hung_s
-            sandbox.storage.clear()
-        cluster.finish()
-    if fault == "shutdown" and not is_deleted:
-        cluster.request("patch", NODE.path(node), {"spec": {"unschedulable": None}})
-    clients.await_service()
-    sandbox.storage.clear()
-    cluster.await_whole(2)
-    return held_s + 2 * errors_s  # the attacher's pause doubles with each error
-
-
-@pytest.mark.parametrize("seed", range(FIRST, FIRST + COUNT))
-def test_schedule(cluster, clients, failover_s, seed):
-    chance = random.Random(f"schedule {seed}")
-    kinds = (REPAIRS, RETURNS, DELETIONS, DRIVER_ERRORS, SECOND_FAULTS)
-    schedule = Schedule(*(chance.choice(list(each)) for each in kinds))
-    before = {service: cluster.find_user(f"data-{service}") for service in WORKLOADS}
-    node = node_of(before[chance.choice(list(WORKLOADS))])
-    twin, written = KeyValueClients(cluster, [f"twin-{node}"]), sum(map(len, clients.promises.values()))
-    print(f"seed {seed}: {node}, {schedule}")
-    with twin.writing(f"{seed}-"), clients.writing(f"{seed}-", inside=node):
-        held_s = play(cluster, clients, node, schedule, chance)
-
-    incidents = json.loads(cluster.run_plugin("incident", "--since=10m", "--output=json"))
-    outages = [outage for incident in incidents for outage in incident["outages"]]
-    twin_gap, found = twin.find_longest_gap(f"twin-{node}"), []
-    for service in (each for each in WORKLOADS if node_of(before[each]) == node):
-        gap = clients.find_longest_gap(service)
-        is_replaced = uid_of(cluster.find_user(f"data-{service}")) != uid_of(before[service])
-        print(f"seed {seed}: {service} was down for {gap.took_s:.1f} s, its twin for {twin_gap.took_s:.1f} s")
-        # A node that is back before the verdict has no incident, though the shutdown has ended its pods.
-        is_fenced = is_replaced and (schedule.fault, schedule.returns) != ("shutdown", "at the verdict")
-        found += audit_incident(WORKLOADS[service], gap, outages, is_replaced=is_fenced)
-        found += audit_twin(service, gap, twin_gap, failover_s + held_s)
-    assert not found, "\n".join([*found, cluster.run_plugin("incident", check=False)])
-    print(f"seed {seed}: clean, {sum(map(len, clients.promises.values())) - written} acknowledged writes")
+@pytest.mark.parametrize("seed", SEEDS)
+def test_schedule(campaign, seed):
+    schedule = draw_schedule(seed)
+    if PROFILE != "light":  # etcd needs three nodes for its quorum
+        schedule = schedule._replace(nodes=3)
+    found = campaign.play(schedule).found
+    assert not found, "\n".join([*found, f"see {RESULTS / f'seed-{seed}'}"])
