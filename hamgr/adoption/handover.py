@@ -6,12 +6,12 @@ One side's pods are gone before the other side may start one: ReadWriteOnce does
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from hamgr.adoption.pairing import explain_copy
-from hamgr.adoption.served_images import SERVED_IMAGES, sketch_last_writer
+from hamgr.adoption.served_images import sketch_last_writer
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.status import some_of
 from hamgr.kube.downgrades import explain_hold, find_downgrades
@@ -52,6 +52,7 @@ from hamgr.store.errors import StoreUnavailable
 _REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
 _RESERVED_CLAIMS = "hamgr-claims"
 _POLL_S = 0.3
+_UNDO_S = 600.0
 
 
 @dataclass(frozen=True)
@@ -101,16 +102,15 @@ class Handover:
             return labels.get(LABEL_RESOURCE, "")
         return ""
 
-    def require_rights(self, *more: Right) -> None:
-        """Check the caller's rights for both directions, since a failed adoption is undone."""
+    def list_missing_rights(self, *, patches_claims: bool) -> list[Right]:
+        """Check the caller's rights for both directions, since a failed change is undone."""
         namespace = self.workload.namespace
-        rights = [Right("patch", self.workload.kind.plural, "apps", namespace), *more]
+        rights = [Right("patch", self.workload.kind.plural, "apps", namespace)]
+        rights += [Right("patch", PVC.plural, "", namespace)] if patches_claims else []
         rights += [Right(verb, "replicasets", "apps", namespace) for verb in ("list", "delete")]
         core = (("patch", "services"), ("delete", "pods"), ("get", "persistentvolumeclaims"))
         rights += [Right(verb, resource, "", namespace) for verb, resource in core]
-        if missing := find_missing(self.kube, rights):
-            text = f"your Kubernetes user may not {some_of(list(map(str, missing)))}: use another $KUBECONFIG"
-            raise Forbidden(403, "Forbidden", text)
+        return find_missing(self.kube, rights)
 
     def require_unreserved_claims(self) -> None:
         """config/admission-claims.yaml would refuse the workload's own pod."""
@@ -122,9 +122,10 @@ class Handover:
                     f"{self.workload.namespace}/{_RESERVED_CLAIMS} first"
                 )
 
-    def require_current_data(self) -> None:
-        """A disk of a pair may be behind the other."""
-        if why := next(filter(None, map(explain_copy, self.read_claims())), ""):
+    def require_current_data(self, except_for: Container[str] = ()) -> None:
+        """A disk of a set may be behind another."""
+        claims = (claim for claim in self.read_claims() if name_of(claim) not in except_for)
+        if why := next(filter(None, map(explain_copy, claims)), ""):
             raise AdoptionError(f"{self.workload} must not run as a single database: {why}")
 
     def require_working_template(self) -> None:
@@ -141,17 +142,12 @@ class Handover:
                 "one. Correct the template first; `hamgr events` shows the failure"
             )
 
-    def stop_own_pod(self) -> None:
-        self.workload.make_patch(lent=True).apply(self.kube)
-
-        def find_running() -> str:
-            now = Workload.read(self.kube, str(self.workload), self.workload.namespace).obj
-            if now.get("status", {}).get("observedGeneration", 0) < now["metadata"]["generation"]:
-                return f"Kubernetes to scale {self.workload} down"
-            pods = (pod for pod in self.workload.list_pods(self.kube) if self.workload.owns(pod) and not has_gate(pod))
-            return next((f"pod {name_of(pod)} to stop" for pod in pods), "")
-
-        self.wait(find_running)
+    def find_own_pod(self) -> str:
+        now = Workload.read(self.kube, str(self.workload), self.workload.namespace).obj
+        if now.get("status", {}).get("observedGeneration", 0) < now["metadata"]["generation"]:
+            return f"Kubernetes to scale {self.workload} down"
+        pods = (pod for pod in self.workload.list_pods(self.kube) if self.workload.owns(pod) and not has_gate(pod))
+        return next((f"pod {name_of(pod)} to stop" for pod in pods), "")
 
     def await_detach(self) -> None:
         """Otherwise hamgr could find a disk attached, and then see Kubernetes' detach as a failure."""
@@ -164,50 +160,36 @@ class Handover:
         with suppress(Forbidden):
             self.wait(find_attached)
 
-    def give_back(self) -> None:
-        """Start the workload's own pod once hamgr's pods are gone."""
-        self._await_hamgr_gone()
-        if self.workload.exists:
-            self._start_own_pod()
-        self._remove_leftovers()
+    def find_hamgr_pod(self) -> str:
+        return next((f"hamgr to stop pod {name_of(pod)}" for pod in self.list_hamgr_pods()), "")
 
-    def _await_hamgr_gone(self) -> None:
-        def find_remains() -> str:
-            return next((f"hamgr to stop pod {name_of(pod)}" for pod in self.list_hamgr_pods()), "")
+    def find_unready(self) -> str:
+        pods = list(filter(self.workload.owns, self.workload.list_pods(self.kube)))
+        if self.workload.kind is STATEFUL_SET:  # it never replaces a Pending pod by itself
+            self._delete(POD, filter(has_gate, pods))
+        is_up = any(is_ready(pod) and not is_terminating(pod) for pod in pods)
+        return "" if is_up else f"the pod of {self.workload} to become ready"
 
-        self.wait(find_remains)
+    def find_finalizer(self) -> str:
+        kept = (claim for claim in self.read_claims() if FINALIZER in claim["metadata"].get("finalizers", ()))
+        return next((f"hamgr to remove its finalizer from claim {name_of(claim)}" for claim in kept), "")
 
-    def _start_own_pod(self) -> None:
-        self.require_current_data()
-        self.workload.make_patch(lent=False).apply(self.kube)
-
-        def find_unready() -> str:
-            pods = list(filter(self.workload.owns, self.workload.list_pods(self.kube)))
-            if self.workload.kind is STATEFUL_SET:  # it never replaces a Pending pod by itself
-                self._delete(POD, filter(has_gate, pods))
-            is_up = any(is_ready(pod) and not is_terminating(pod) for pod in pods)
-            return "" if is_up else f"the pod of {self.workload} to become ready"
-
-        self.wait(find_unready)
+    def list_revisions(self) -> list[Obj]:
+        """Return the workload's ReplicaSets."""
+        sets, uid = [], uid_of(self.workload.obj)
+        with suppress(Forbidden):  # who only prints the steps may lack the right
+            sets = self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items
+        return [one for one in sets if any(o["uid"] == uid for o in listed_in(one["metadata"], "ownerReferences"))]
 
     def delete_revisions(self, is_harmful: Callable[[Obj], bool]) -> None:
-        """Delete those of the workload's ReplicaSets that `kubectl rollout undo` must not find."""
-        sets = filter(is_harmful, self.kube.list(_REPLICA_SET.collection(self.workload.namespace)).items)
-        uid = uid_of(self.workload.obj)
-        own = (one for one in sets if any(o["uid"] == uid for o in listed_in(one["metadata"], "ownerReferences")))
-        self._delete(_REPLICA_SET, own)
+        self._delete(_REPLICA_SET, filter(is_harmful, self.list_revisions()))
 
-    def _remove_leftovers(self) -> None:
-        self.delete_revisions(is_adopted)
+    def reread(self) -> Handover:
+        return replace(self, workload=Workload.read(self.kube, str(self.workload), self.workload.namespace))
 
-        def find_finalizer() -> str:
-            kept = (claim for claim in self.read_claims() if FINALIZER in claim["metadata"].get("finalizers", ()))
-            return next((f"hamgr to remove its finalizer from claim {name_of(claim)}" for claim in kept), "")
-
-        self.wait(find_finalizer)
-        for patch in self._make_claim_patches(SERVED_IMAGES, None):
-            with suppress(Forbidden, NotFound):  # a record that stays only makes a later release stricter
-                patch.apply(self.kube)
+    def reread_for_undo(self) -> Handover:
+        """A short --timeout, which may have caused the failure, must not end the undo too."""
+        return replace(self.reread(), timeout_s=max(self.timeout_s, _UNDO_S))
 
     def wait(self, find_pending: Callable[[], str], *, per_answer: bool = False) -> None:
         """Poll until nothing is pending, and report each new answer. per_answer: each new one restarts the time."""
@@ -237,38 +219,30 @@ class Handover:
                     raise
         return found
 
-    def mark_claims(self, *, given_back: bool) -> None:
-        """Set or remove the annotation that makes any leader drop the workload without stopping anything."""
-        for patch in self.make_mark_patches(given_back=given_back):
-            patch.apply(self.kube)
-
     def make_mark_patches(self, *, given_back: bool) -> list[Patch]:
-        return self._make_claim_patches(ANNOTATION_GIVEN_BACK, str(self.workload) if given_back else None)
-
-    def _make_claim_patches(self, annotation: str, value: str | None) -> list[Patch]:
-        body = {"metadata": {"annotations": {annotation: value}}}
-        differing = (claim for claim in self.read_claims() if annotations_of(claim).get(annotation) != value)
+        """Set or remove the annotation that makes any leader drop the workload without stopping anything."""
+        value = str(self.workload) if given_back else None
+        body = {"metadata": {"annotations": {ANNOTATION_GIVEN_BACK: value}}}
+        differing = (claim for claim in self.read_claims() if annotations_of(claim).get(ANNOTATION_GIVEN_BACK) != value)
         return [Patch(PVC, name_of(claim), namespace_of(claim), body) for claim in differing]
 
-    def check_release(self, patches: Iterable[Patch], *more: Right) -> None:
-        """Refuse if the caller lacks a right, or Kubernetes could not start the workload's pod."""
-        self.require_rights(*more)
-        for patch in patches:
-            patch.apply(self.kube, dryRun="All")
+    def check_release(self) -> None:
+        """Refuse if Kubernetes could not start the workload's pod."""
         if not self.workload.exists:
             return
-        self.workload.make_patch(lent=False).apply(self.kube, dryRun="All")
         self.require_unreserved_claims()
-        self.require_current_data()
         if self.workload.spec.get("paused"):
             raise AdoptionError(f"cannot release {self.workload}: its rollout is paused. Run `kubectl rollout resume`")
         self.require_working_template()
 
+    def list_unlabeled_pods(self) -> list[Obj]:
+        """An earlier version of hamgr has not given its active pod the label that `lend_service` selects."""
+        labeled = ((pod, labels_of(pod)) for pod in self.list_hamgr_pods())
+        return [pod for pod, labels in labeled if LABEL_ROLE in labels and LABEL_SERVES not in labels]
+
     def label_active_pod(self) -> None:
-        """An earlier version of hamgr has not given it the label that `lend_service` selects."""
-        for pod in self.list_hamgr_pods():
-            if LABEL_ROLE in labels_of(pod) and LABEL_SERVES not in labels_of(pod):
-                set_flag(self.kube, pod, LABEL_SERVES, allowed=True)
+        for pod in self.list_unlabeled_pods():
+            set_flag(self.kube, pod, LABEL_SERVES, allowed=True)
 
     def _delete(self, kind: Kind, objects: Iterable[Obj]) -> None:
         for obj in objects:

@@ -11,7 +11,10 @@ from contextlib import suppress
 
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.resources import make_resource_id
+from hamgr.adoption.set_claims import plan_unmarking
 from hamgr.adoption.shared_claims import is_bystander, require_sole_writer
+from hamgr.adoption.shared_steps import delete_revisions, give_back, remove_leftovers, restore_services
+from hamgr.adoption.steps import Change, Do, Phase, Step, run_phases
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
@@ -42,7 +45,6 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import delete_gracefully, has_ended, has_run, node_of
-from hamgr.kube.rights import Right
 from hamgr.kube.services import selects
 from hamgr.kube.volumes import (
     UnusableVolume,
@@ -99,7 +101,9 @@ class OfflineRelease:
     def __init__(self, handover: Handover) -> None:
         self._handover, self._kube, self._workload = handover, handover.kube, handover.workload
         self._pods = handover.list_hamgr_pods()
-        self.patches = list(filter(None, map(self._workload.restore_service, self._find_services())))
+        self._services, self._revisions = self._find_services(), handover.list_revisions()
+        self._marks = handover.make_mark_patches(given_back=True)
+        self._unmarking = plan_unmarking(handover, None, None)
 
     def _find_services(self) -> list[Obj]:
         """Also those that select nothing but hamgr's labels."""
@@ -122,15 +126,30 @@ class OfflineRelease:
                 raise AdoptionError(f"{refusal} uses its claim, but has its template from the cluster file")
         refuse_mistaken_name(self._kube, workload)
         require_sole_writer(self._kube, workload)
-        self._handover.check_release(self.patches, Right("patch", "persistentvolumeclaims", "", workload.namespace))
+        self._handover.check_release()
+
+    def list_phases(self) -> list[Phase]:
+        handover, workload = self._handover, self._workload
+        text = (
+            "Delete hamgr's pods, the parked one first. Wait until the disks are detached, and remove the finalizer "
+            f"{FINALIZER} and the annotation {ANNOTATION_KEPT_BY} from the claims."
+        )
+        steps: list[Step] = [
+            *self._unmarking,
+            *map(Change, self._marks),
+            *restore_services(workload, self._services),
+            Do(text, self._free_disks),
+            *give_back(handover, workload.make_patch(lent=False)),
+            delete_revisions(handover, self._revisions, is_adopted),
+            *remove_leftovers(handover),
+        ]
+        return [Phase("", steps)]
 
     def run(self) -> None:
-        handover = self._handover
-        handover.mark_claims(given_back=True)
-        for patch in self.patches:
-            patch.apply(self._kube)
-        handover.wait(lambda: self._stop_pods() or self._detach_disks() or self._remove_finalizers())
-        handover.give_back()
+        run_phases(self.list_phases(), self._handover, None)
+
+    def _free_disks(self) -> None:
+        self._handover.wait(lambda: self._stop_pods() or self._detach_disks() or self._remove_finalizers())
 
     def _stop_pods(self) -> str:
         """Parked pods go first, or they would start on the freed disk."""

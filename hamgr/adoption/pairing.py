@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from itertools import chain, count
 
@@ -17,20 +17,37 @@ from hamgr.cib.instances import PLACEHOLDER, SUFFIX, base_of, for_instance
 from hamgr.cluster.tree import tree, values_of
 from hamgr.clusterfile.entries import append_entry
 from hamgr.clusterfile.load import ClusterFile
-from hamgr.kube.objects import LABEL_RESOURCE, LABEL_ROLE, PVC, ROLE_ACTIVE, Obj, annotations_of, name_of
+from hamgr.kube.claim_marks import STALE, read_marks
+from hamgr.kube.objects import (
+    LABEL_RESOURCE,
+    LABEL_ROLE,
+    PVC,
+    ROLE_ACTIVE,
+    Obj,
+    annotations_of,
+    labels_of,
+    name_of,
+    namespace_of,
+)
+from hamgr.kube.server_container import find_server_container
 from hamgr.kube.volumes import claims_of_set, with_own_claim
+from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
 
 ANNOTATION_PAIR = "hamgr.io/pair"
-ANNOTATION_COPY = "hamgr.io/copy"
-MEMBER, STALE = "member", "stale"  # its values: the other disk may have later data; it has
 LABEL_MADE_FOR = "hamgr.io/made-for"
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits
+_NEVER_PRUNE = {  # a reverted commit must not delete what may be the only current disk
+    "helm.sh/resource-policy": "keep",
+    "argocd.argoproj.io/sync-options": "Prune=false",
+    "kustomize.toolkit.fluxcd.io/prune": "disabled",
+}
 _LOGIN = ("user", "secret", "secret_key", "sql_port")
+_KEPT = ("events", "log_bin", "trust_function_creators", "container")
 _PARTS = r"-(set|server|data|db|writes(-\d+)?)"  # what follows the stem in the ids
 _EVENTS = re.compile(r"--event[-_]scheduler(?:=(.*))?")
-_USUAL = {"trust_function_creators": "true", "log_bin": "mysql-bin"}
+_USUAL = {"trust_function_creators": "true", "log_bin": "mysql-bin", "sql_port": "3306"}
 _LOG_BIN = re.compile(r"--log[-_]bin=(?:.*/)?([^/.]+)")
 
 
@@ -40,6 +57,7 @@ class Pairing:
 
     login: the parameters with which hamgr logged in to the adopted server.
     kept: those that keep the behavior of the single server; empty if it could not be asked.
+    survivor: the instance whose disk `unreplicate` has found to have every write.
     """
 
     mode: str
@@ -47,6 +65,7 @@ class Pairing:
     claim: str
     login: Mapping[str, str] = field(default_factory=dict)
     kept: Mapping[str, str] = field(default_factory=dict)
+    survivor: int | None = None
 
     @classmethod
     def plan(cls, workload: Workload, mode: str, file: ClusterFile) -> Pairing:
@@ -59,12 +78,37 @@ class Pairing:
         stem = next(stem for stem in stems if not any(re.fullmatch(stem + _PARTS, each) for each in taken))
         single = find_application(file, workload)
         login = {key: value for key, value in values_of(single).items() if key in _LOGIN} if single else {}
-        (first,) = workload.claims
-        if first not in claims_of_set(workload.name, workload.spec).values():
-            return cls(mode, stem, f"{first}{SUFFIX}", login)
-        if not first.endswith("-0"):
+        if (claim := _make_claim_pattern(workload)) is None:
             raise AdoptionError(f"cannot replicate {workload}: its ordinals do not start at 0")
-        return cls(mode, stem, f"{first[:-1]}{PLACEHOLDER}", login)
+        return cls(mode, stem, claim, login)
+
+    @classmethod
+    def infer_from_file(cls, workload: Workload, file: ClusterFile) -> Pairing | None:
+        """Recognize a pair without the annotation by its set. It goes back to a plain workload."""
+        server, claim = find_application(file, workload), _make_claim_pattern(workload)
+        if server is None or claim is None:
+            return None
+        params = values_of(server)
+        kept = {key: value for key, value in params.items() if key in _KEPT}
+        login = {key: value for key, value in params.items() if key in _LOGIN}
+        pairing = cls(PLAIN, base_of(server.id).removesuffix("-db"), claim, login, {"events": "true"} | kept)
+        has_names = base_of(server.id) == pairing.server and params.get("replica_secret") == pairing.object_name
+        return pairing if has_names and any(top.id == pairing.clone for top in file.to_cib().resources) else None
+
+    @classmethod
+    def name_second_claim(cls, workload: Workload, file: ClusterFile | None) -> str | None:
+        """Return the claim that the replica would have, if the workload is stopped and hamgr does not run it."""
+        claim = _make_claim_pattern(workload)
+        is_stopped = is_adopted(workload.obj) or workload.spec.get("replicas") == 0
+        if claim is None or not is_stopped or (file is not None and find_application(file, workload)):
+            return None
+        return cls(PLAIN, "", claim).claims[1]
+
+    @classmethod
+    def infer_from_claim(cls, workload: Workload, second: Obj) -> Pairing | None:
+        """Recognize a pair without the annotation and without its set by the replica's claim."""
+        stem, claim = labels_of(second).get(LABEL_MADE_FOR), _make_claim_pattern(workload)
+        return cls(PLAIN, stem, claim) if stem and claim else None
 
     @classmethod
     def read(cls, workload: Workload) -> Pairing | None:
@@ -74,7 +118,8 @@ class Pairing:
         try:
             found = dict(load_json(text))
             login, kept = dict(found.get("login", {})), dict(found.get("kept", {}))
-            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept)
+            survivor = {None: None, 0: 0, 1: 1}[found.get("survivor")]
+            return cls(str(found["mode"]), str(found["stem"]), str(found["claim"]), login, kept, survivor)
         except (ValueError, TypeError, KeyError):
             raise AdoptionError(f"the annotation {ANNOTATION_PAIR} of {workload} is damaged: {text[:80]}") from None
 
@@ -96,44 +141,48 @@ class Pairing:
         first, second = (for_instance({"claim": self.claim}, f"disk:{number}")["claim"] for number in (0, 1))
         return first, second
 
+    def can_keep(self, number: int) -> bool:
+        """Return whether the workload can run on an instance's claim. A StatefulSet names its own."""
+        return not number or SUFFIX in self.claim
+
     def record_on(self, workload: Workload, *, present: bool = True) -> Patch:
-        value = json.dumps({key: value for key, value in asdict(self).items() if value}) if present else None
-        return Patch(
-            workload.kind, workload.name, workload.namespace, {"metadata": {"annotations": {ANNOTATION_PAIR: value}}}
-        )
+        fields = {key: value for key, value in asdict(self).items() if value not in (None, {})}
+        value = json.dumps(fields, sort_keys=True) if present else None
+        return workload.make_own_patch({"metadata": {"annotations": {ANNOTATION_PAIR: value}}})
 
-    def mark_claim(self, namespace: str, number: int, value: str | None) -> Patch:
-        return Patch(PVC, self.claims[number], namespace, {"metadata": {"annotations": {ANNOTATION_COPY: value}}})
+    def mark_claim(self, namespace: str, number: int, marks: Obj) -> Patch:
+        return Patch(PVC, self.claims[number], namespace, marks)
 
-    def give_disk(self, workload: Workload, number: int) -> Patch:
-        """Return the patch after which the workload's own pod can serve from an instance's disk."""
-        server, *others = workload.pod_spec["containers"]
-        arguments = list(server.get("args") or ())
-        spec: Obj = {
-            "containers": [server | {"args": arguments + [HIDE_SAVED] * (HIDE_SAVED not in arguments)}, *others]
-        }
+    def give_disk(self, workload: Workload, number: int) -> Obj:
+        """Return the patch's body after which the workload's own pod can serve from an instance's disk."""
+        names = [each["name"] for each in workload.pod_spec["containers"]]
+        known = name if (name := self.kept.get("container", "")) in names else ""
+        server = find_server_container(workload.template_with_claims["spec"], known)
+        spec: Obj = {"containers": hide_saved_directory(workload.pod_spec, [server["name"]] if server else [])}
         if number:
             spec["volumes"] = with_own_claim(workload.pod_spec, self.claims[number])["volumes"]
-        return Patch(workload.kind, workload.name, workload.namespace, {"spec": {"template": {"spec": spec}}})
+        return {"spec": {"template": {"spec": spec}}}
 
-    def make_secret(self, password: str) -> Obj:
-        return {"apiVersion": "v1", "kind": "Secret", "metadata": self._label(), "stringData": {"password": password}}
+    def make_secret(self, namespace: str) -> Obj:
+        return {"apiVersion": "v1", "kind": "Secret", "metadata": self._make_metadata(namespace)}
 
-    def make_budget(self) -> Obj:
+    def make_budget(self, namespace: str) -> Obj:
         """It makes a drain wait for the switchover."""
         spec = {"minAvailable": 1, "selector": {"matchLabels": {LABEL_RESOURCE: self.server, LABEL_ROLE: ROLE_ACTIVE}}}
-        return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": self._label(), "spec": spec}
+        metadata = self._make_metadata(namespace)
+        return {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": metadata, "spec": spec}
 
     def make_claim(self, first: Obj, annotations: Mapping[str, str]) -> Obj:
         """Return the replica's claim, of the class and size of the first."""
         size = (first.get("status") or {}).get("capacity") or first["spec"]["resources"]["requests"]
         spec = {key: first["spec"][key] for key in ("accessModes", "storageClassName") if key in first["spec"]}
-        metadata = self._label() | {"name": self.claims[1], "annotations": dict(annotations)}
+        metadata = self._make_metadata(namespace_of(first))
+        metadata |= {"name": self.claims[1], "annotations": {**annotations, **_NEVER_PRUNE}}
         spec["resources"] = {"requests": {"storage": size["storage"]}}
         return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
-    def _label(self) -> Obj:
-        return {"name": self.object_name, "labels": {LABEL_MADE_FOR: self.stem}}
+    def _make_metadata(self, namespace: str) -> Obj:
+        return {"name": self.object_name, "namespace": namespace, "labels": {LABEL_MADE_FOR: self.stem}}
 
     def has_part(self, resource: str) -> bool:
         """Return whether a resource or instance belongs to the set or routes to it."""
@@ -152,7 +201,7 @@ class Pairing:
         params = {"template_from": str(workload), "claim": self.claim, "replica_secret": self.object_name}
         found = guess_settings(workload) | dict(self.login) | dict(self.kept)
         settings = {"promote_after": "replication-proof", "sync_relay_log": False}
-        settings |= {key: _to_yaml(value) for key, value in found.items() if _USUAL.get(key) != value}
+        settings |= {key: _to_yaml(key, value) for key, value in found.items() if _USUAL.get(key) != value}
         members = [
             {"id": f"{self.stem}-data", "agent": "volume", "params": {"claim": self.claim} | where},
             {"id": self.server, "agent": "mariadb-replicated", "params": params | settings | where},
@@ -170,6 +219,26 @@ class Pairing:
         return text
 
 
+def hide_saved_directory(pod_spec: Obj, servers: Container[str]) -> list[Obj]:
+    """Return the pod's containers, with the argument `HIDE_SAVED` for those of these names."""
+
+    def add_argument(container: Obj) -> Obj:
+        arguments = list(container.get("args") or ())
+        return container | {"args": arguments + [HIDE_SAVED] * (HIDE_SAVED not in arguments)}
+
+    return [add_argument(each) if each["name"] in servers else each for each in pod_spec["containers"]]
+
+
+def _make_claim_pattern(workload: Workload) -> str | None:
+    """Return the name of the workload's only claim with a placeholder for the instance, if there can be one."""
+    if len(workload.claims) != 1:
+        return None
+    (first,) = workload.claims
+    if first not in claims_of_set(workload.name, workload.spec).values():
+        return f"{first}{SUFFIX}"
+    return f"{first[:-1]}{PLACEHOLDER}" if first.endswith("-0") else None
+
+
 def guess_settings(workload: Workload) -> dict[str, str]:
     """Return what the template says of the server. Events run only if it asks for them, as in MariaDB."""
     words = [str(word) for container in workload.pod_spec["containers"] for word in container.get("args") or ()]
@@ -180,13 +249,15 @@ def guess_settings(workload: Workload) -> dict[str, str]:
     return settings | ({"log_bin": logs[-1]} if logs else {})
 
 
-def _to_yaml(value: str) -> str | bool:
-    return {"true": True, "false": False}.get(value, value)
+def _to_yaml(key: str, value: str) -> str | int:
+    if key == "sql_port" and value.isdigit():
+        return int(value)
+    return value == "true" if key in ("events", "trust_function_creators") and value in ("true", "false") else value
 
 
 def explain_copy(claim: Obj) -> str:
     """Return why a single server must not start on this claim, or an empty string."""
-    if (state := annotations_of(claim).get(ANNOTATION_COPY)) is None:
+    if not (state := read_marks(claim).copy):
         return ""
     if state == STALE:
         return f"claim {name_of(claim)} was a replica's, and lacks later writes"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import reduce
 from typing import Any, NamedTuple
 
 from hamgr.kube.errors import NotFound
@@ -142,9 +143,19 @@ class Workload:
 
     def list_selecting_services(self, kube: Kube) -> list[Obj]:
         """Return every Service that selects its pods, whatever else it selects."""
-        services = kube.list(SERVICE.collection(self.namespace)).items
-        selectors = ((one, _strip_labels(one["spec"].get("selector") or {})) for one in services)
-        return [one for one, plain in selectors if plain and plain.items() <= self.pod_labels.items()]
+        return list(filter(self.is_selected_by, kube.list(SERVICE.collection(self.namespace)).items))
+
+    def is_selected_by(self, service: Obj) -> bool:
+        plain = _strip_labels(service["spec"].get("selector") or {})
+        return bool(plain) and plain.items() <= self.pod_labels.items()
+
+    def make_own_patch(self, *bodies: Obj) -> Patch:
+        """Return one patch of the workload with all these changes."""
+        return Patch(self.kind, self.name, self.namespace, reduce(_combine, bodies, {}))
+
+    def patched(self, body: Obj) -> Workload:
+        """Return the workload as it will be after a patch that removes nothing."""
+        return replace(self, obj=_combine(self.obj, body))
 
     def make_patch(self, *, lent: bool) -> Patch:
         """Return the patch that stops the workload's own pod, or runs it again."""
@@ -171,6 +182,11 @@ class Workload:
         spec = {"selector": dict.fromkeys(selector) | plain, _PUBLISH: had == "true" or None}
         body = {"metadata": {"annotations": {_HAD_PUBLISH: None}}, "spec": spec}
         return Patch(SERVICE, name_of(service), self.namespace, body)
+
+
+def _combine(first: Obj, second: Obj) -> Obj:
+    both = (key for key, value in second.items() if isinstance(value, dict) and isinstance(first.get(key), dict))
+    return first | second | {key: _combine(first[key], second[key]) for key in both}
 
 
 def _parse_reference(reference: str) -> tuple[Kind, str]:

@@ -535,6 +535,18 @@ class Reseed(Request[Done]):
 
 
 @dataclass(frozen=True, slots=True)
+class ForgetSet(Request[Done]):
+    """Deletes the record of a removed set, which says who its last primary was. resource: the id of its server."""
+
+    kind = "forget-set"
+    answer = Done
+    is_repeatable = True
+    resource: str
+
+    verbs = (Verb("forget-set", "Delete the record of a set that was taken apart.", "{resource} has no record now"),)
+
+
+@dataclass(frozen=True, slots=True)
 class Standby(Request[Done]):
     """Moves everything off a node, or lets it take part again.
 

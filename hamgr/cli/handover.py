@@ -2,33 +2,35 @@
 
 from __future__ import annotations
 
-import json
-import shlex
 import signal
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import Any, TypeVar
 
 import click
 
-from hamgr.adoption.workload import AdoptionError, Patch
-from hamgr.cli.cluster_file import read_valid
+from hamgr.adoption.handover import Handover
+from hamgr.adoption.leader import Leader
+from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
-from hamgr.clusterfile.load import ClusterFile
+from hamgr.cli.store_leader import StoreLeader
+from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
-from hamgr.store.revisions import Revision, current
-from hamgr.store.store import Store
+from hamgr.store.errors import RequestTimeout, StoreUnavailable
 
 F = TypeVar("F", bound=Callable[..., Any])
-UNDO_S = 600.0
 
 
 def report(line: str) -> None:
     with suppress(OSError):  # a closed terminal must not leave the workload stopped
         click.echo(line)
+
+
+def warn(text: str) -> None:
+    click.echo(f"Warning: {text}\n", err=True)
 
 
 def interrupt_on_termination() -> None:
@@ -40,7 +42,7 @@ def interrupt_on_termination() -> None:
 def handover_options(function: F) -> F:
     for option in (
         click.option("--timeout", type=Span(), default="10min", show_default=True, help="Time limit for each step."),
-        click.option("--dry-run", is_flag=True, help="Print the cluster file and the patches, and change nothing."),
+        click.option("--dry-run", is_flag=True, help="Print the steps, and change nothing."),
         click.option("-y", "--yes", is_flag=True, help="Do not ask."),
         click.option(
             "-n", "--namespace", default="", help="The workload's namespace.  [default: that of the kubeconfig]"
@@ -51,9 +53,21 @@ def handover_options(function: F) -> F:
 
 
 @contextmanager
-def connect(where: Target) -> Iterator[tuple[Store, Kube]]:
+def open_workload(where: Target, reference: str, namespace: str, timeout_s: float) -> Iterator[tuple[Leader, Handover]]:
     with connect_to_kubernetes(where) as kube, closing(open_store(where)) as store:
-        yield store, kube
+        workload = Workload.read(kube, reference, namespace or find_namespace(kube.config))
+        yield StoreLeader(store), Handover(kube, workload, report, timeout_s)
+
+
+@contextmanager
+def tolerate_absent_leader(warn_instead: Callable[[str], None], *, only_prints: bool) -> Iterator[None]:
+    """Steps can be printed without the leader's checks. Its refusal is never tolerated."""
+    try:
+        yield
+    except (RequestTimeout, StoreUnavailable) as error:
+        if not only_prints:
+            raise
+        warn_instead(f"the leader cannot be asked ({error})")
 
 
 @contextmanager
@@ -63,17 +77,3 @@ def connect_to_kubernetes(where: Target) -> Iterator[Kube]:
             yield kube
     except AdoptionError as error:
         raise CommandError(str(error)) from None
-
-
-def read_configuration(store: Store) -> tuple[Revision | None, str, ClusterFile]:
-    """Return the current revision, with its text and meaning; without one, those of an empty cluster file."""
-    revision = current(store)
-    text = revision.text if revision else f'cluster: "{store.config.cluster}"\nfencing:\n  levels: [volume]\n'
-    return revision, text, read_valid(text, "the cluster file")
-
-
-def render_patches(patches: Iterable[Patch]) -> str:
-    return "\n".join(
-        f"kubectl -n {namespace} patch {kind.name.lower()} {name} --type=merge -p {shlex.quote(json.dumps(body))}"
-        for kind, name, namespace, body in patches
-    )

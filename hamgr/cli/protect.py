@@ -20,12 +20,12 @@ from hamgr.cli.cbs_conversion import explain_conversions
 from hamgr.cli.connection import Target, open_store, target
 from hamgr.cli.doctor import BY_CALLER, DIAGNOSIS_S, render_diagnosis
 from hamgr.cli.exits import CommandError
-from hamgr.cli.handover import render_patches
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.leader_client import ask_through, confirm
 from hamgr.cli.name_check import published
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.own_checks import rehearse_as_caller
+from hamgr.cli.printed_steps import render_patches
 from hamgr.cli.render.findings import explain_verdict
 from hamgr.cli.status import fetch_checked
 from hamgr.fencer.observe import node_seen

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import click
@@ -14,36 +14,30 @@ from hamgr.adoption.offline import (
     OfflineRelease,
     find_lent_workloads,
     list_running,
-    refuse_mistaken_name,
     sketch_from_pods,
 )
-from hamgr.adoption.resources import find_application, find_resources, list_claims_in_file
-from hamgr.adoption.shared_claims import require_sole_writer
+from hamgr.adoption.releasing import Release
+from hamgr.adoption.resources import find_application, list_claims_in_file
+from hamgr.adoption.steps import WriteFile, list_steps, rehearse_phases
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
-from hamgr.api.requests import AskRest, Diagnose
 from hamgr.api.status import some_of
-from hamgr.cib import history
-from hamgr.cib.model import Primitive
-from hamgr.cli.change import Change, check_file, difference
+from hamgr.cli.change import difference
 from hamgr.cli.connection import Target, find_cluster_name, knows_etcd, open_store, target
 from hamgr.cli.exits import CommandError
-from hamgr.cli.handover import connect_to_kubernetes, handover_options, read_configuration, render_patches
-from hamgr.cli.leader_client import ask_through, confirm
-from hamgr.cli.live import read_live
-from hamgr.cli.name_check import published
+from hamgr.cli.handover import connect_to_kubernetes, handover_options, tolerate_absent_leader, warn
+from hamgr.cli.leader_client import confirm
+from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.published import PublishedStore
-from hamgr.cli.revisions import require_ours, write
+from hamgr.cli.store_leader import StoreLeader
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.pod_specs import Source, source_of
 from hamgr.cluster.tree import primitives
-from hamgr.clusterfile.entries import remove_entries
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
-    SERVICE,
     home_of,
     is_terminating,
     name_of,
@@ -57,74 +51,9 @@ from hamgr.store.store import Store
 _ELECTION_S = 10.0
 
 
-class Release:
-    """Reads and checks what a release needs. Raises AdoptionError, CommandError, KubeError, StoreError."""
-
-    def __init__(self, store: Store, handover: Handover) -> None:
-        self._store, self._handover = store, handover
-        kube, workload = handover.kube, handover.workload
-        self._revision, self._before, file = read_configuration(store)
-        resources = find_resources(file, workload)
-        self.ids = {resource.id for resource in resources}
-        self._after = remove_entries(self._before, self.ids) if resources else self._before
-        check_file(Change(self._after, f"the cluster file without {workload}"))
-        named = {holdings_of(one).service for one in resources if isinstance(one, Primitive)}
-        if not resources and is_adopted(workload.obj):
-            named = set(map(name_of, workload.find_services(kube)))
-        services = (one for one in kube.list(SERVICE.collection(workload.namespace)).items if name_of(one) in named)
-        self.patches = list(filter(None, map(workload.restore_service, services)))
-
-    def describe(self) -> str:
-        return difference(self._before, self._after, "cluster file", "after the release")
-
-    def check(self) -> None:
-        """Refuse if hamgr would not stop its pod, or Kubernetes could not start the workload's."""
-        handover, workload = self._handover, self._handover.workload
-        handover.check_release(self.patches)
-        if not self.ids:
-            refuse_mistaken_name(handover.kube, workload)
-            require_sole_writer(handover.kube, workload)
-            return
-        require_ours(self._store)
-        diagnosis = ask_through(self._store, Diagnose(), handover.timeout_s)
-        own = [leaf for leaf in published(self._store).leaves() if leaf.id in self.ids]
-        if held := [leaf.id for leaf in own if leaf.maintenance or not leaf.managed]:
-            raise AdoptionError(
-                f"cannot release {workload}: hamgr may not stop {some_of(held)}. Run `hamgr manage` or "
-                "`hamgr maintenance off` first"
-            )
-        running = {leaf.id for leaf in own if leaf.nodes and workload.exists}
-        for finding in diagnosis.findings:
-            if finding.code == "start-impossible" and finding.resource in running:
-                raise AdoptionError(f"cannot release {workload} while it serves: {finding.text}")
-
-    def run(self) -> None:
-        handover = self._handover
-        for patch in self.patches:  # first, because only the cluster file may name these Services
-            patch.apply(handover.kube)
-        if self.ids:
-            origin = f"release {handover.workload} -n {handover.workload.namespace}"
-            write(self._store, self._revision, self._after, origin)
-        if self._revision is not None:
-            handover.wait(lambda: find_unstopped(self._store, handover.workload))
-        handover.give_back()
-
-
-def find_unstopped(store: Store, workload: Workload, more_claims: Iterable[str] = ()) -> str:
-    """A missing pod proves nothing: a start may be under way, or a fence that has not yet detached the disk."""
-    if ask_through(store, AskRest()).doing:
-        return "hamgr to stop the resources"
-    held = {(workload.namespace, name) for name in (*workload.claims, *more_claims, str(workload))}
-    for state in read_live(store).cib().node_states:
-        for entry in filter(history.is_active, state.resources):
-            if holdings_of(entry.started).exclusive & held:
-                return f"hamgr to stop {entry.id} on {state.name}"
-    return ""
-
-
 def _list_lenders(store: Store, kube: Kube, namespace: str) -> list[Source]:
     """An empty namespace means all; that raises AdoptionError if a resource has no workload to go back to."""
-    applications = [one for one in primitives(read_configuration(store)[2].to_cib()) if holdings_of(one).has_pod]
+    applications = [one for one in primitives(StoreLeader(store).read_file().file.to_cib()) if holdings_of(one).has_pod]
     if not namespace and (bare := [one.id for one in applications if source_of(one) is None]):
         raise AdoptionError(
             f"cannot release {some_of(bare)}: there is no Deployment or StatefulSet to take over. Remove that from "
@@ -183,7 +112,7 @@ def _read_workload(store: Store | None, kube: Kube, namespace: str, reference: s
         return Workload.read(kube, reference, namespace)
     except NotFound:
         gone = Workload.sketch(reference, namespace)
-        file = None if store is None else read_configuration(store)[2]
+        file = None if store is None else StoreLeader(store).read_file().file
         if file is not None and (application := find_application(file, gone)):
             named = Workload.sketch(reference, namespace, list_claims_in_file(file, gone))
             return sketch_from_pods(kube, named, application.id)
@@ -196,7 +125,7 @@ def _plan(store: Store | None, handover: Handover) -> Release | OfflineRelease:
     """The leader stops what it has on record. Anything else is done through Kubernetes."""
     if store is None:
         return OfflineRelease(handover)
-    planned, homes = Release(store, handover), store.get(HOMES)
+    planned, homes = Release(StoreLeader(store), handover), store.get(HOMES)
     recorded = [] if homes is None else homes.value
     pods = handover.list_hamgr_pods()
     is_on_record = all(list(home_of(pod)) in recorded for pod in pods) and revisions.current(store) is not None
@@ -204,20 +133,28 @@ def _plan(store: Store | None, handover: Handover) -> Release | OfflineRelease:
 
 
 def _describe(planned: Release | OfflineRelease, handover: Handover) -> str:
-    workload = handover.workload
-    parts = [planned.describe()] if isinstance(planned, Release) else []
-    parts.append(render_patches([*planned.patches, *([workload.make_patch(lent=False)] if workload.exists else [])]))
+    phases = planned.list_phases()
+    files = (step for step in list_steps(phases) if isinstance(step, WriteFile))
+    parts = [difference(each.before, each.after, "cluster file", "after the release") for each in files]
+    return "\n\n".join(filter(None, [*parts, preview_patches(phases), *_warn_of_deletion(handover)])) + "\n"
+
+
+def _warn_of_deletion(handover: Handover) -> list[str]:
+    workload, parts = handover.workload, []
     if not workload.exists:
         parts.append(f"{workload} was deleted, so nothing takes over: its application stops for good.")
         if doomed := [name_of(claim) for claim in handover.read_claims() if is_terminating(claim)]:
             parts.append(f"Claim {some_of(doomed)} was deleted too. Its data goes unless the reclaim policy is Retain.")
-    return "\n\n".join(filter(None, parts)) + "\n"
+    return parts
 
 
 def _is_managed(planned: Release | OfflineRelease, handover: Handover) -> bool:
     workload = handover.workload
     is_lent = is_adopted(workload.obj) or workload.spec.get("replicas") == 0
-    return bool((isinstance(planned, Release) and planned.ids) or is_lent or handover.list_hamgr_pods())
+    is_unfinished = any(map(is_adopted, handover.list_revisions()))
+    return bool(
+        (isinstance(planned, Release) and planned.ids) or is_lent or is_unfinished or handover.list_hamgr_pods()
+    )
 
 
 def _run(store: Store | None, handover: Handover) -> None:
@@ -274,9 +211,13 @@ def release(
             if not _is_managed(planned := _plan(store, handover), handover):
                 click.echo(f"{handover.workload} is not managed by hamgr.")
                 return Exit.OK
-            click.echo(_describe(planned, handover))
-            if not dry_run:
+            with tolerate_absent_leader(warn, only_prints=dry_run):
                 planned.check()
+            leader = None if store is None else StoreLeader(store)
+            rehearse_phases(planned.list_phases(), handover, leader, only_prints=dry_run)
+            if dry_run:
+                click.echo("".join(f"# {line}\n" for line in _warn_of_deletion(handover)), nl=False)
+            click.echo(render_steps(planned.list_phases()) if dry_run else _describe(planned, handover))
         if dry_run:
             return Exit.OK
         if handovers:

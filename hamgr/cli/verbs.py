@@ -16,6 +16,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "replicate": ("hamgr.cli.replicate", "replicate", "Turn a single MariaDB into a pair across two zones."),
     "unreplicate": ("hamgr.cli.unreplicate", "unreplicate", "Turn such a pair back into a single database."),
     "use-disk": ("hamgr.cli.use_disk", "use_disk", "Let a single server start on a stale disk, after a disaster."),
+    "post-render": ("hamgr.cli.post_render", "post_render", "Keep a pair through a Helm upgrade."),
     "doctor": ("hamgr.cli.doctor", "doctor", "Check whether a failover would work."),
     "setup": ("hamgr.cli.setup", "setup", "Write the settings and credentials of a systemd install."),
     "switch-profile": ("hamgr.cli.switch_profile", "switch_profile", "Move hamgr's records to the other profile."),
@@ -67,8 +68,8 @@ TASKS = {
     "Inspect resources": "locate show constraints options overrides agents wait",
     "Control resources": "move switchover restart enable disable ban clear manage unmanage ticket",
     "Maintain nodes": "advise drain standby unstandby maintenance attribute",
-    "Recover": "cleanup refresh failcount reseed use-disk unfence untaint",
-    "Install, test and debug": "version setup sandbox trace debug",
+    "Recover": "cleanup refresh failcount reseed use-disk forget-set unfence untaint",
+    "Install, test and debug": "version setup post-render sandbox trace debug",
 }
 """The sections of `hamgr --help`. Verbs that are not named here come last."""
 

@@ -32,6 +32,7 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.requests import sets
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
+from hamgr.controller.requests.forgetting import forget_set
 from hamgr.controller.requests.orders import Orders, doing
 from hamgr.controller.requests.protected import find_protected_target
 from hamgr.controller.requests.refusal import Refusal
@@ -179,6 +180,7 @@ class RequestHandlers:
             api.Drill: self._drill,
             api.EndDrill: self._drills.conclude,
             api.Fence: self._fence,
+            api.ForgetSet: lambda order, _by: Inquiry(forget_set(parts, kube, cache, leadership, order)),
             api.ListDevices: self._list_devices,
             api.ListLevels: self._list_levels,
             api.Maintenance: self._maintenance,
@@ -214,7 +216,7 @@ class RequestHandlers:
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
         if self._cluster.configuration is None and not isinstance(
-            order, api.CheckDisks | api.Diagnose | api.CheckProtection | api.Unprotect
+            order, api.CheckDisks | api.Diagnose | api.CheckProtection | api.Unprotect | api.ForgetSet
         ):
             raise Refusal(NOTHING_CONFIGURED, Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)

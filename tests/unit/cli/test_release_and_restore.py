@@ -7,12 +7,17 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner
 
+from hamgr.adoption.adopting import Adoption
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.offline import OfflineRelease, find_lent_workloads
+from hamgr.adoption.releasing import Release
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.status import Finding
-from hamgr.cli import adopt, config, config_copy, release
+from hamgr.cli import config, config_copy, release
+from hamgr.cli.printed_steps import render_steps
+from hamgr.cli.store_leader import StoreLeader
 from hamgr.controller.configuration.image_recorder import ImageRecorder
+from hamgr.kube.errors import NotFound
 from hamgr.kube.objects import DEPLOYMENT, POD, PVC, STATEFUL_SET, lent_template
 from hamgr.store.revisions import Revision
 
@@ -29,6 +34,8 @@ class FakeKube:
         return obj
 
     def get(self, path):
+        if path not in self.objects:
+            raise NotFound(404, "NotFound", path)
         return self.objects[path]
 
     def list(self, path, **_):
@@ -60,6 +67,7 @@ def add_pod(kube, lent=""):
 @pytest.fixture
 def kube(monkeypatch):
     monkeypatch.setattr(Handover, "check_release", Mock())
+    monkeypatch.setattr(release, "rehearse_phases", Mock())
     return FakeKube()
 
 
@@ -123,8 +131,8 @@ def test_release_all_keeps_to_the_namespace(kube, store, monkeypatch, has_leader
 
 def test_the_patches_for_git_remove_the_mark_of_a_release(kube, store):
     db = add_workload(kube, "db", gated=False)
-    db.mark_claims(given_back=True)
-    assert '{"hamgr.io/given-back": null}' in adopt.Adoption(store, db, "pod").render_for_git()
+    db.make_mark_patches(given_back=True)[0].apply(kube)
+    assert '{"hamgr.io/given-back": null}' in render_steps(Adoption.read(StoreLeader(store), db, "pod").list_phases())
 
 
 @pytest.mark.parametrize(
@@ -153,6 +161,6 @@ def test_restore_asks_and_refuses_an_outdated_copy(monkeypatch, has_file, findin
 def test_a_wrong_kind_is_refused_with_and_without_a_leader(kube, store):
     sketch = add_workload(kube, "db").workload.obj
     mistaken = Handover(kube, Workload(STATEFUL_SET, sketch, exists=False), print, 1)
-    for planned in (OfflineRelease(mistaken), release.Release(store, mistaken)):
+    for planned in (OfflineRelease(mistaken), Release(StoreLeader(store), mistaken)):
         with pytest.raises(AdoptionError, match="did you mean deployment/db"):
             planned.check()

@@ -1,0 +1,64 @@
+"""What a change of mode needs of hamgr's leader and its store. The command line provides it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Any, NamedTuple, Protocol
+
+from hamgr.api.requests import A, Diagnosis, Request, Switchover
+from hamgr.api.status import StatusDoc
+from hamgr.clusterfile.load import ClusterFile
+
+
+class ClusterText(NamedTuple):
+    """A cluster file as written and as parsed. is_applied: False for the empty one that stands in for none."""
+
+    text: str
+    file: ClusterFile
+    is_applied: bool = True
+
+
+class Leader(Protocol):
+    """All methods raise StoreError, and the command line's own error for a refusal."""
+
+    @property
+    def cluster(self) -> str: ...
+
+    def read_file(self) -> ClusterText: ...
+
+    def check_file(self, text: str, name: str) -> ClusterText:
+        """Refuse a file that could not be applied. name: what messages call it."""
+
+    def require_own_file(self) -> None:
+        """Refuse if the cluster file is kept in a ConfigMap."""
+
+    def write_file(self, before: str, after: str, origin: str) -> None:
+        """Refuse if the applied file is no longer `before`. origin: for its history."""
+
+    def is_in_history(self, resource: str) -> bool:
+        """Return whether the applied file or an earlier one has this resource."""
+
+    def read_status(self) -> StatusDoc: ...
+
+    def read_versions(self) -> Mapping[str, str]:
+        """Return the version of each running hamgrd, by node."""
+
+    def has_resource_records(self) -> bool: ...
+
+    def read_set_record(self, server: str) -> Mapping[str, Any] | None: ...
+
+    def forget_set(self, server: str) -> None: ...
+
+    def find_holder(self, namespace: str, names: Collection[str]) -> str:
+        """Return "RESOURCE on NODE" if one is on record as active with one of these claims or workloads."""
+
+    def ask(self, request: Request[A]) -> A: ...
+
+    def diagnose(self, text: str = "") -> Diagnosis:
+        """Run the doctor's checks on a cluster file, or on the applied one."""
+
+    def labels_parked_pods(self, diagnosis: Diagnosis) -> bool:
+        """Return whether every hamgrd does. diagnosis: one of this leader's."""
+
+    def switch_over(self, order: Switchover) -> None:
+        """Return once the set is whole again."""

@@ -1,0 +1,125 @@
+"""What `replicate`, `unreplicate` and `release` read of a pair."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+from hamgr.adoption.handover import Handover
+from hamgr.adoption.leader import Leader
+from hamgr.adoption.pairing import Pairing
+from hamgr.adoption.surviving_disk import read_primary
+from hamgr.adoption.workload import AdoptionError
+from hamgr.api.status import CLIENTS, ResourceStatus, StatusDoc
+from hamgr.cib.instances import base_of
+from hamgr.clusterfile.load import ClusterFile
+from hamgr.executor.sets import ALONE, CANNOT_INITIALIZE, is_in_step
+from hamgr.kube.claim_marks import Marks, read_marks
+from hamgr.kube.errors import NotFound
+from hamgr.kube.objects import ANNOTATION_GIVEN_BACK, LABEL_RESOURCE, POD, PVC, Kind, Obj, annotations_of, name_of
+from hamgr.kube.volumes import SELECTED_NODE
+from hamgr.kube.workloads import is_adopted
+
+
+def find_pairing(handover: Handover, leader: Leader | None, file: ClusterFile | None) -> Pairing | None:
+    """Return how the workload became a pair, also if it lacks the annotation: a manifest may never have had it."""
+    workload = handover.workload
+    if recorded := Pairing.read(workload):
+        return recorded
+    if file is not None and (running := Pairing.infer_from_file(workload, file)):
+        return running
+    if (second := Pairing.name_second_claim(workload, file)) is None:
+        return None
+    with suppress(NotFound):
+        claim = handover.kube.get(PVC.path(second, workload.namespace))
+        if pairing := Pairing.infer_from_claim(workload, claim):
+            is_marked = any(read_marks(each).copy for each in handover.read_claims())
+            if is_marked or not is_adopted(workload.obj):  # without the gate, it may have run alone since
+                return pairing if is_marked else None
+            if leader is None:
+                return None if read_marks(claim).copy or _ran_alone(handover) else pairing
+            return pairing if leader.read_set_record(pairing.server) else None
+    return None
+
+
+def _ran_alone(handover: Handover) -> bool:
+    """Return whether hamgr runs the workload's pod, or did until an offline release that was interrupted."""
+    is_released = any(ANNOTATION_GIVEN_BACK in annotations_of(claim) for claim in handover.read_claims())
+    return is_released or bool(handover.list_hamgr_pods())
+
+
+@dataclass(frozen=True, slots=True)
+class Pair:
+    """All methods raise KubeError and StoreError."""
+
+    leader: Leader
+    handover: Handover
+    pairing: Pairing
+
+    def find(self, kind: Kind, name: str) -> Obj | None:
+        with suppress(NotFound):
+            return self.handover.kube.get(kind.path(name, self.handover.workload.namespace))
+        return None
+
+    def read_claims(self) -> list[Obj]:
+        return [claim for name in self.pairing.claims if (claim := self.find(PVC, name))]
+
+    def read_marks(self) -> dict[str, Marks]:
+        return {name_of(claim): read_marks(claim) for claim in self.read_claims()}
+
+    def read_primary(self) -> int | None:
+        return read_primary(self.leader.read_set_record(self.pairing.server))
+
+    def find_unbound(self) -> str:
+        """Raises AdoptionError once the provisioner has given up, which it shows by removing the selected node."""
+        for claim in (each for each in self.read_claims() if not each["spec"].get("volumeName")):
+            if SELECTED_NODE not in annotations_of(claim):
+                raise AdoptionError(f"no volume can be created for claim {name_of(claim)}: see `kubectl describe pvc`")
+            return f"the volume of claim {name_of(claim)}"
+        return ""
+
+    def list_pods(self) -> list[Obj]:
+        kube, workload = self.handover.kube, self.handover.workload
+        servers = kube.list(
+            POD.collection(workload.namespace), label_selector=f"{LABEL_RESOURCE}={self.pairing.server}"
+        )
+        return [*workload.list_pods(kube), *servers.items]
+
+    def list_servers(self, status: StatusDoc) -> list[ResourceStatus]:
+        return [leaf for leaf in status.leaves() if base_of(leaf.id) == self.pairing.server]
+
+    def require_no_fence(self) -> None:
+        """Raises AdoptionError: a database that is stopped now would stay down until the fence ends."""
+        if lost := [node.name for node in self.leader.read_status().nodes if node.unclean]:
+            raise AdoptionError(
+                f"{self.handover.workload} could not restart before {lost[0]} is fenced. Wait for that, or check that "
+                f"the node is off and run `hamgr fence --confirm {lost[0]}`"
+            )
+
+    def find_unpromoted(self) -> str:
+        """Raises AdoptionError if the first start fails, or the server does not suit a set."""
+        status, first = self.leader.read_status(), f"{self.pairing.server}:0"
+        routers = [leaf for leaf in status.leaves() if leaf.purpose == CLIENTS and self.pairing.has_part(leaf.id)]
+        if any(leaf.role == "Promoted" for leaf in self.list_servers(status)):
+            return "" if all(leaf.nodes and not leaf.pending for leaf in routers) else "the Service to follow"
+        for failure in status.failed:
+            if (failure.resource, failure.task) == (first, "start") and status.transition is None:
+                raise AdoptionError(f"{first} failed to start on {failure.node}: {failure.reason}")
+        found = [each for each in status.findings if each.resource in (first, self.pairing.clone)]
+        for finding in found:
+            if finding.code == "untended" or CANNOT_INITIALIZE in finding.text:
+                raise AdoptionError(finding.text)
+        causes = (f" ({each.text})" for each in found if each.code == "waits")
+        return f"hamgr to start {first}{next(causes, '')}"
+
+    def find_uncopied(self) -> str:
+        status = self.leader.read_status()
+        attributes = {node.name: node.attributes for node in status.nodes}
+        for leaf in self.list_servers(status):
+            there = attributes.get(next(iter(leaf.nodes), ""), {})
+            if leaf.role != "Promoted" and not is_in_step(leaf.id, there):
+                waits = (each.text for each in status.findings if each.resource == leaf.id)
+                return f"the replica {leaf.id}: {leaf.note or next(waits, 'it is starting')}"
+        primaries = (leaf for leaf in self.list_servers(status) if leaf.role == "Promoted")
+        is_covered = any(not attributes[leaf.nodes[0]].get(f"{ALONE}{leaf.id}") for leaf in primaries)
+        return "" if is_covered else "the replica to acknowledge commits"

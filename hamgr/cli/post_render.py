@@ -1,0 +1,58 @@
+"""`hamgr post-render`: a post-renderer for Helm, with which an upgrade keeps a pair or an adopted workload."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import click
+import yaml
+
+from hamgr.adoption.rendered import patch_manifests
+from hamgr.adoption.workload import Workload
+from hamgr.api.exits import Exit
+from hamgr.cli.connection import target
+from hamgr.cli.exits import CommandError
+from hamgr.cli.handover import connect_to_kubernetes
+from hamgr.kube.connection import KubeConfig
+
+
+def explain_helm_route(workload: Workload) -> str:
+    return (
+        "From now on, upgrade the release with hamgr's post-renderer. For Helm 4, install it once:\n"
+        "  hamgr post-render --write-plugin ~/.hamgr-helm && helm plugin install ~/.hamgr-helm\n"
+        "and add this to each `helm upgrade`:\n"
+        f"  --post-renderer hamgr --post-renderer-args {workload.namespace}/{workload}\n"
+    )
+
+
+def _write_plugin(directory: Path) -> None:
+    command = {"command": sys.executable, "args": ["-m", "hamgr.cli.main", "post-render"]}
+    plugin = {"apiVersion": "v1", "type": "postrenderer/v1", "name": "hamgr", "version": "1.0.0"}
+    plugin_text = yaml.safe_dump(plugin | {"runtime": "subprocess", "runtimeConfig": {"platformCommand": [command]}})
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "plugin.yaml").write_text(plugin_text)
+    except OSError as error:
+        raise CommandError(f"cannot write the plugin to {directory}: {error.strerror}") from None
+
+
+@click.command()
+@click.argument("workload", required=False, metavar="[NAMESPACE/KIND/NAME]")
+@click.option("--kube-context", default="", help="The kubeconfig's context. Helm does not pass on its own.")
+@click.option("--write-plugin", type=click.Path(path_type=Path), help="Write a Helm 4 plugin to this directory.")
+@click.pass_context
+def post_render(ctx: click.Context, /, *, workload: str, kube_context: str, write_plugin: Path | None) -> int:
+    """Copy manifests from stdin to stdout, with what hamgr has changed in a live workload and its Services."""
+    if write_plugin is not None:
+        _write_plugin(write_plugin)
+        return Exit.OK
+    if (workload or "").count("/") != 2:
+        ctx.fail("name the workload with its namespace, such as shop/deployment/mariadb")
+    where, (namespace, _, reference) = target(ctx), workload.partition("/")
+    if kube_context:
+        where = replace(where, kubernetes=replace(where.kubernetes or KubeConfig(), context=kube_context))
+    with connect_to_kubernetes(where) as kube:
+        click.echo(patch_manifests(sys.stdin.read(), kube, reference, namespace), nl=False)
+    return Exit.OK

@@ -1,0 +1,112 @@
+"""The leader and its store, as the changes of mode in `hamgr.adoption` use them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from hamgr.adoption.leader import ClusterText
+from hamgr.api.exits import Exit
+from hamgr.api.requests import A, Diagnose, Diagnosis, ForgetSet, Request, Switchover
+from hamgr.api.status import StatusDoc
+from hamgr.cib import history
+from hamgr.cli.change import Change, check_file
+from hamgr.cli.cluster_file import read_valid
+from hamgr.cli.doctor import DIAGNOSIS_S
+from hamgr.cli.exits import CommandError
+from hamgr.cli.leader_client import ask_through
+from hamgr.cli.live import read_live
+from hamgr.cli.name_check import published
+from hamgr.cli.output import TEXT
+from hamgr.cli.revisions import require_ours, write
+from hamgr.cli.switching import switch
+from hamgr.cluster.footprint import holdings_of
+from hamgr.cluster.homes import HOMES
+from hamgr.cluster.state import SETS
+from hamgr.doctor.lenders import MANAGERS_CHECK
+from hamgr.store import revisions
+from hamgr.store.membership import MEMBERS, members_of
+from hamgr.store.requests import RequestRefused
+from hamgr.store.store import Store
+
+
+@dataclass(frozen=True, slots=True)
+class StoreLeader:
+    """Implements `hamgr.adoption.leader.Leader`."""
+
+    store: Store
+
+    @property
+    def cluster(self) -> str:
+        return self.store.config.cluster
+
+    def read_file(self) -> ClusterText:
+        revision = revisions.current(self.store)
+        text = self._read_text(revision)
+        return ClusterText(text, read_valid(text, "the cluster file"), revision is not None)
+
+    def _read_text(self, revision: revisions.Revision | None) -> str:
+        return revision.text if revision else f'cluster: "{self.cluster}"\nfencing:\n  levels: [volume]\n'
+
+    def check_file(self, text: str, name: str) -> ClusterText:
+        return ClusterText(text, check_file(Change(text, name)))
+
+    def require_own_file(self) -> None:
+        require_ours(self.store)
+
+    def write_file(self, before: str, after: str, origin: str) -> None:
+        revision = revisions.current(self.store)
+        if self._read_text(revision) != before:
+            raise CommandError(
+                "somebody has changed the cluster file meanwhile: run the command again", Exit.UNAVAILABLE
+            )
+        write(self.store, revision, after, origin)
+
+    def is_in_history(self, resource: str) -> bool:
+        entry = re.compile(rf"""\bid["']?: *["']?{re.escape(resource)}(?![\w-])""")
+        return any(entry.search(revision.text) for revision in revisions.history(self.store))
+
+    def read_status(self) -> StatusDoc:
+        return published(self.store)
+
+    def read_versions(self) -> Mapping[str, str]:
+        return {node: member.version for node, member in members_of(self.store.read(MEMBERS)).items()}
+
+    def has_resource_records(self) -> bool:
+        return bool((homes := self.store.get(HOMES)) and homes.value)
+
+    def read_set_record(self, server: str) -> Mapping[str, Any] | None:
+        if (entry := self.store.get(SETS + server)) is None:
+            return None
+        return entry.value if isinstance(entry.value, dict) else {}
+
+    def forget_set(self, server: str) -> None:
+        try:
+            self.ask(ForgetSet(server))
+        except RequestRefused as error:
+            if error.exit_code != Exit.CONFIG:
+                raise
+            self.store.transact(deletes=(SETS + server,))  # hamgrd 0.4.0 does not know the request
+
+    def find_holder(self, namespace: str, names: Collection[str]) -> str:
+        held = {(namespace, name) for name in names}
+        for state in read_live(self.store).cib().node_states:
+            for entry in filter(history.is_active, state.resources):
+                if holdings_of(entry.started).exclusive & held:
+                    return f"{entry.id} on {state.name}"
+        return ""
+
+    def ask(self, request: Request[A]) -> A:
+        return ask_through(self.store, request)
+
+    def diagnose(self, text: str = "") -> Diagnosis:
+        return ask_through(self.store, Diagnose(text), DIAGNOSIS_S)
+
+    def labels_parked_pods(self, diagnosis: Diagnosis) -> bool:
+        has_check = any(each.name == MANAGERS_CHECK for each in diagnosis.checks)  # one release brought both
+        return has_check and len(set(self.read_versions().values())) == 1
+
+    def switch_over(self, order: Switchover) -> None:
+        switch(self.store, order, TEXT)

@@ -1,0 +1,146 @@
+"""Running, resuming and following the printed steps of a change of mode all leave the same objects."""
+
+from copy import deepcopy
+from itertools import count
+
+import pytest
+from fixtures.mode_world import EMPTY, NAMESPACE, Killed, World
+
+from hamgr.api.status import Finding
+from hamgr.kube.claim_marks import clear_marks, mark_member, read_marks
+from hamgr.kube.objects import DEPLOYMENT, PVC, SECRET, SERVICE, STATEFUL_SET
+from hamgr.store.errors import RequestTimeout
+
+PROTECTED = {"labels": {"hamgr.io/protect": "true"}}
+STORIES = {  # the workload, what has happened to it, and the command
+    "adopt": (DEPLOYMENT, {}, "", "adopt"),
+    "release": (DEPLOYMENT, {}, "adopt", "release"),
+    "replicate-protected": (DEPLOYMENT, PROTECTED, "", "replicate"),
+    "replicate-adopted": (DEPLOYMENT, {}, "adopt", "replicate"),
+    "replicate-statefulset": (STATEFUL_SET, {}, "", "replicate"),
+    "unreplicate-protected": (DEPLOYMENT, PROTECTED, "replicate failover", "unreplicate"),
+    "unreplicate-keep-1": (DEPLOYMENT, {}, "replicate failover", "unreplicate --keep=1"),
+    "unreplicate-adopted-keep-1": (DEPLOYMENT, {}, "adopt replicate", "unreplicate --keep=1"),
+    "unreplicate-statefulset": (STATEFUL_SET, {}, "replicate", "unreplicate"),
+    "unreplicate-without-marks": (DEPLOYMENT, {}, "replicate unmark failover", "unreplicate"),
+    "unreplicate-without-marks-or-set": (DEPLOYMENT, {}, "replicate unmark failover revert", "unreplicate --keep=1"),
+}
+
+
+def make_world(past, kind=DEPLOYMENT, **metadata):
+    world = World(kind, **deepcopy(metadata))
+    for event in past.split():
+        if event == "failover":
+            world.switch_over(None)
+        elif event == "revert":
+            world.write_file(world.revisions[-1], EMPTY)
+        elif event == "unmark":  # as the steps that version 0.4.0 printed leave a pair
+            del world.read(kind, "db")["metadata"]["annotations"], world.read(SECRET, "db-pair")["metadata"]["labels"]
+            for claim in world.claims:
+                world.patch_merge(PVC.path(claim, NAMESPACE), clear_marks())
+        else:
+            world.order(event)
+    world.served_from.clear()
+    return world
+
+
+@pytest.mark.parametrize("story", STORIES)
+def test_printed_and_executed_steps_leave_equal_objects_after_an_interruption_at_each_step(story):
+    kind, metadata, past, command = STORIES[story]
+    start, words = make_world(past, kind, **metadata), command.split()
+    executed, printed = deepcopy(start), deepcopy(start)
+    executed.order(*words)
+    steps = printed.order(*words, "--dry-run")
+    assert printed.read_state() == start.read_state() != executed.read_state()
+    printed.follow(steps)
+    assert printed.read_state() == executed.read_state()
+    for changes in count(1):
+        killed = deepcopy(start)
+        killed.changes_left = changes
+        try:
+            killed.order(*words)
+        except Killed:
+            if killed.read_state() == executed.read_state():
+                continue
+        else:
+            break
+        printed = deepcopy(killed)
+        killed.order(*words)
+        assert killed.read_state() == executed.read_state(), changes
+        printed.follow(printed.order(*words, "--dry-run"))
+        assert printed.read_state() == executed.read_state(), changes
+        if "--keep=1" in words:
+            assert set(killed.served_from + printed.served_from) == {"data-1"}
+    assert changes > 3
+
+
+@pytest.mark.parametrize(("past", "verb"), [("", "adopt"), ("", "replicate"), ("adopt", "replicate")])
+def test_ctrl_c_at_each_step_restores_the_single_database(past, verb):
+    start = make_world(past)
+    for changes in count(1):
+        world = deepcopy(start)
+        world.changes_left, world.fault = changes, KeyboardInterrupt
+        if world.run(verb).exit_code == 0:
+            break
+        assert (world.revisions[-1], world.record) == (start.revisions[-1], None)
+        assert world.read(SERVICE, "db")["spec"] == start.read(SERVICE, "db")["spec"]
+        assert world.read(DEPLOYMENT, "db")["spec"]["replicas"] == start.read(DEPLOYMENT, "db")["spec"]["replicas"]
+        assert not read_marks(world.read(PVC, "data")).copy
+    assert changes > 3
+
+
+def test_the_server_gets_its_argument_although_an_exporter_is_listed_first():
+    world = make_world("replicate unreplicate")
+    exporter, server = world.read(DEPLOYMENT, "db")["spec"]["template"]["spec"]["containers"]
+    assert ("args" in exporter, server["args"]) == (False, ["--ignore-db-dirs=hamgr-saved"])
+
+
+@pytest.mark.parametrize("past", ["replicate failover revert", "replicate unmark failover revert"])
+@pytest.mark.parametrize("verb", ["release", "adopt", "unreplicate"])
+@pytest.mark.parametrize("options", [(), ("--dry-run",)])
+def test_no_command_starts_the_outdated_disk_of_a_removed_pair_or_prints_steps_for_it(past, verb, options):
+    world = make_world(past)
+    result = world.run(verb, *options)
+    assert ("--keep 1" if verb == "unreplicate" else "hamgr unreplicate") in str(result.exception)
+    assert (world.served_from, "# " in result.stdout) == ([], False)
+
+
+def test_printed_steps_stop_at_their_check_if_the_pair_fails_over_meanwhile():
+    world = make_world("replicate")
+    steps = world.order("unreplicate", "--dry-run")
+    world.switch_over(None)
+    with pytest.raises(Exception, match="last primary was db-db:1"):
+        world.follow(steps)
+    assert world.served_from == []
+
+
+@pytest.mark.parametrize(("primary", "served"), [(0, {"data"}), (1, set())])
+def test_a_removed_set_that_replicate_did_not_make_is_released_only_on_its_last_primarys_claim(primary, served):
+    world = make_world("replicate unmark revert")
+    world.record = {"master": primary}
+    del world.read(PVC, "data-1")["metadata"]["labels"]["hamgr.io/made-for"]
+    for claim in world.claims:
+        world.patch_merge(PVC.path(claim, NAMESPACE), mark_member("db-db"))
+    assert (world.run("release").exit_code, set(world.served_from)) == (primary, served)
+    assert read_marks(world.read(PVC, "data-1")).copy == ("member" if primary else "stale")
+
+
+@pytest.mark.parametrize("metadata", [{}, {"annotations": {"meta.helm.sh/release-name": "db"}}])
+def test_a_refused_server_gets_no_steps_and_is_told_of_protect(metadata):
+    world = make_world("", **metadata)
+    world.findings = (Finding("not-replicable", "server version 8.0.36 is not supported", resource="db-db:0"),)
+    result = world.run("replicate", *([] if metadata else ["--dry-run"]))
+    assert "not supported. `hamgr protect deployment/db` works" in str(result.exception)
+    assert result.stdout == ""
+
+
+def test_without_a_leader_steps_are_printed_with_a_warning_and_without_events(monkeypatch):
+    def time_out(*_):
+        raise RequestTimeout("no leader answered")
+
+    world = make_world("")
+    world.read(DEPLOYMENT, "db")["spec"]["template"]["spec"]["containers"][1]["image"] = "mariadb:11.4"
+    monkeypatch.setattr(World, "diagnose", time_out)
+    result = world.run("replicate", "--dry-run")
+    assert (result.exit_code, "events: false" in result.stdout, "not checked" in result.stderr) == (0, True, True)
+    assert isinstance(world.run("replicate").exception, RequestTimeout)
