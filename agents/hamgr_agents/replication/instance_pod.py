@@ -16,8 +16,10 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from hamgr.kube.objects import Obj
+from hamgr.kube.server_container import find_server_container
 from hamgr_agents.durability import volume_at
 from hamgr_agents.pod_template import ANNOTATION_DONORS, TemplateError
+from hamgr_agents.replication.server_command import explain_dropped_arguments, list_words
 from hamgr_agents.replication.settings import INIT_FILE, at_start, server_arguments
 from hamgr_agents.replication.stop_hook import add_stop_hook
 from hamgr_agents.replication.versions import RANGES, SUPPORTED
@@ -83,7 +85,7 @@ class Server:
     copy_port: int = 4444
     log: str = "mysql-bin"
     threads: int = 4
-    container: str = ""  # name of the server's; empty: the first
+    container: str = ""  # name of the server's; empty: the first that writes to a claim
     tls: str = ""
     commit_guard: bool = True
     trusts_creators: bool = True
@@ -163,7 +165,7 @@ def with_instance(template: Mapping[str, Any], instance: Instance, server: Serve
 
 
 def data_claim(spec: Mapping[str, Any], container: str) -> str:
-    """The name of the claim with an instance's data. container: the server's, empty: the first.
+    """The name of the claim with an instance's data. container: the server's, empty: the first that writes to one.
 
     Raises TemplateError.
     """
@@ -176,6 +178,8 @@ def find_data_directory(spec: Mapping[str, Any], container: str) -> str:
     _refuse_bitnami(main)
     data, _ = _data(spec, main)
     _refuse_init_file(main)
+    if why := explain_dropped_arguments(main):
+        raise TemplateError(why)
     return data
 
 
@@ -192,7 +196,7 @@ def has_commit_guard(pod: Mapping[str, Any]) -> bool:
 
 def reports_damage(pod: Mapping[str, Any]) -> bool:
     """Return whether the pod's sidecar can tell what a crash has damaged. That of an earlier release cannot."""
-    return any("hamgr-damaged" in word for container in pod["spec"]["containers"] for word in _words(container))
+    return any("hamgr-damaged" in word for container in pod["spec"]["containers"] for word in list_words(container))
 
 
 def count_crashes(pod: Mapping[str, Any], container: str) -> int:
@@ -207,7 +211,7 @@ def count_crashes(pod: Mapping[str, Any], container: str) -> int:
 def reports_as(pod: Mapping[str, Any]) -> tuple[str, str] | None:
     """The `report_user` and `report_host` of the server in an instance's pod: its set, and which instance it is.
     None: it was not told."""
-    words = [word for container in pod["spec"]["containers"] for word in _words(container)]
+    words = [word for container in pod["spec"]["containers"] for word in list_words(container)]
 
     def last(option: str) -> str:
         return next((word.removeprefix(option) for word in reversed(words) if word.startswith(option)), "")
@@ -249,7 +253,7 @@ def _refuse_bitnami(main: Obj) -> None:
 
 def _refuse_init_file(main: Obj) -> None:
     """A server runs only one, the last that is named."""
-    for word in _words(main):
+    for word in list_words(main):
         if word.replace("_", "-").startswith("--init-file"):
             raise TemplateError(
                 f"container {main['name']} has {word}, but hamgr supplies a replicated server's init file: put "
@@ -284,20 +288,14 @@ def _script(name: str) -> str:
 
 
 def _container(spec: Mapping[str, Any], name: str) -> Obj:
-    for container in spec["containers"]:
-        if name in ("", container["name"]):
-            found: Obj = container
-            return found
-    raise TemplateError(f"the template has no container {name}")
-
-
-def _words(container: Mapping[str, Any]) -> list[str]:
-    return [str(word) for part in ("command", "args") for word in container.get(part) or []]
+    if (found := find_server_container(spec, name)) is None:
+        raise TemplateError(f"the template has no container {name}")
+    return found
 
 
 def _options(container: Mapping[str, Any]) -> list[str]:
     """What a container gives its server: all from the first long option on, after whatever wraps it (`tini --`)."""
-    words = _words(container)
+    words = list_words(container)
     wrapper = max((at + 1 for at, word in enumerate(words) if word in _BEFORE_OPTIONS), default=0)
     return list(dropwhile(lambda word: not word.startswith("--"), words[wrapper:]))
 

@@ -97,7 +97,9 @@ SET_PARAMETERS = (
         "Secret with ca.crt, tls.crt and tls.key. Enables TLS for replication, seeding and hamgr's queries. Default: "
         "no TLS.",
     ),
-    Parameter("container", "Name of the server's container in the template. Default: the first."),
+    Parameter(
+        "container", "Name of the server's container in the template. Default: the first that writes to a claim."
+    ),
 )
 
 

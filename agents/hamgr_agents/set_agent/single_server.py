@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import PurePosixPath
 
 from hamgr.executor.agent import ActionContext, ActionResult
 from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import KubeError
-from hamgr.kube.objects import LABEL_INSTANCE, POD, labels_of, name_of
+from hamgr.kube.objects import LABEL_INSTANCE, POD, Obj, labels_of, listed_in, name_of
 from hamgr.kube.pods import is_ready
+from hamgr.kube.server_container import list_writing_containers
 from hamgr.kube.volumes import users_of_claim
 from hamgr_agents.audit import audit_tables
+from hamgr_agents.durability import volume_at
+from hamgr_agents.mariadb import PASSWORD_VARIABLES
 from hamgr_agents.observation import access
 from hamgr_agents.replication.instance_pod import find_data_directory
+from hamgr_agents.replication.server_command import explain_unknown_command, list_words
 from hamgr_agents.replication.steps import why_misconfigured
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.set_agent.access import SetAccess
@@ -23,9 +29,11 @@ from hamgr_agents.set_agent.single_settings import (
     find_lost_behavior,
     read_variables,
 )
-from hamgr_agents.sql import Session, is_refused_login, is_silence, said
+from hamgr_agents.sql import Login, Session, is_refused_login, is_silence, said
 
 _FLAGS = ("events", "trust_function_creators", "sync_relay_log")
+_USUAL_PORT = 3306
+_MOST_PORTS = 3  # each may take the login's timeout
 
 
 def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
@@ -36,12 +44,10 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
     users = users_of_claim(access(ctx).cache.list(POD, namespace), namespace, ctx.text("claim"))
     if len(users := list(filter(is_ready, users))) != 1 or LABEL_INSTANCE in labels_of(pod := users[0]):
         return ActionResult(Ocf.OK)
+    params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
+    params |= {name: ctx.text(name) for name in ("log_bin", "replica_threads", "container")}
     try:
-        data = find_data_directory(pod["spec"], ctx.text("container"))
-        with Session(agent.login(ctx, pod)) as session:
-            params = {name: str(ctx.flag(name)).lower() for name in _FLAGS}
-            params |= {name: ctx.text(name) for name in ("log_bin", "replica_threads")}
-            return judge_server(session, data, params)
+        return judge_pod(agent.login(ctx, pod), pod["spec"], params)
     except (KubeError, KeyError, ValueError) as error:
         return ActionResult(Ocf.ERR_GENERIC, said(error))
     except (pymysql.MySQLError, OSError) as error:
@@ -49,8 +55,51 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
         if is_refused_login(error):
             remedy = "The template must give the account's current password, and the account must accept remote logins"
         elif is_silence(error):
-            remedy = "Let hamgrd reach its SQL port"
+            remedy = "If it is a MariaDB, declare its port in the template, and let hamgrd reach it"
         return ActionResult(Ocf.ERR_GENERIC, f"hamgr cannot query pod {name_of(pod)}: {said(error)}. {remedy}")
+
+
+def judge_pod(login: Login, spec: Obj, params: Mapping[str, str]) -> ActionResult:
+    """Find the server's port and container by asking it, and judge it as `judge_server` does. Raises ValueError."""
+    session, port = _connect(login, spec)
+    with session:
+        version, base, data = map(str, session.rows("SELECT @@version, @@basedir, @@datadir")[0])
+        if why := why_unsupported(version):
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        server = choose_container(spec, PurePosixPath(data), port, params.get("container", ""))
+        if base.startswith("/opt/bitnami") and not server.get("command"):
+            return ActionResult(Ocf.ERR_GENERIC, "Bitnami's image takes no server arguments and has no socat")
+        directory = find_data_directory(spec, server["name"])
+        if why := explain_unknown_command(server):
+            return ActionResult(Ocf.ERR_GENERIC, why)
+        result = judge_server(session, directory, params)
+    found = {"sql_port": str(port)} | ({"container": server["name"]} if len(spec["containers"]) > 1 else {})
+    return replace(result, attributes={**result.attributes, **found}) if result.rc is Ocf.OK else result
+
+
+def choose_container(spec: Obj, data: PurePosixPath, port: int, named: str) -> Obj:
+    """Return the container of the server that has this data directory and port. Raises ValueError."""
+    claims = {volume["name"] for volume in listed_in(spec, "volumes") if volume.get("persistentVolumeClaim")}
+    holders = [each for each in list_writing_containers(spec) if volume_at(each, data) in claims]
+
+    def rank(container: Obj) -> tuple[bool, ...]:
+        programs = {PurePosixPath(word).name for word in list_words(container)}
+        return (
+            container["name"] == named,
+            port in _list_ports(container),
+            not container.get("command") or bool(programs & {"mariadbd", "mysqld"}),
+            any(each["name"].startswith(PASSWORD_VARIABLES) for each in listed_in(container, "env")),
+        )
+
+    if not holders:
+        raise ValueError(f"its data is in {data}, where no container mounts a claim")
+    best, *others = sorted(holders, key=rank, reverse=True)
+    if others and rank(others[0]) == rank(best):
+        raise ValueError(
+            f"containers {best['name']} and {others[0]['name']} both mount {data}: declare containerPort {port} only "
+            "on the server's"
+        )
+    return best
 
 
 def judge_server(session: Session, data: str, params: Mapping[str, str]) -> ActionResult:
@@ -60,7 +109,7 @@ def judge_server(session: Session, data: str, params: Mapping[str, str]) -> Acti
     """
     import pymysql
 
-    if why := why_unsupported(str(session.one("SELECT @@version"))) or why_misconfigured(session, PurePosixPath(data)):
+    if why := why_misconfigured(session, PurePosixPath(data)):
         return ActionResult(Ocf.ERR_GENERIC, why)
     variables = read_variables(session)
     if lost := list(find_lost_behavior(session, variables)):
@@ -72,3 +121,24 @@ def judge_server(session: Session, data: str, params: Mapping[str, str]) -> Acti
     except pymysql.MySQLError as error:  # very many tables
         warnings.append(f"its tables were not checked for InnoDB and keys: {said(error)}")
     return ActionResult(Ocf.OK, "; ".join(warnings), derive_parameters(variables))
+
+
+def _connect(login: Login, spec: Obj) -> tuple[Session, int]:
+    """Try the login's port, then those of the containers that write to a claim. Raises the first port's error."""
+    import pymysql
+
+    declared = (port for container in list_writing_containers(spec) for port in _list_ports(container))
+    errors = []
+    for port in list(dict.fromkeys((login.port, _USUAL_PORT, *declared)))[:_MOST_PORTS]:
+        try:
+            return Session(replace(login, port=port)), port
+        except (pymysql.MySQLError, OSError) as error:
+            if not is_silence(error):
+                raise
+            errors.append(error)
+    raise errors[0]
+
+
+def _list_ports(container: Obj) -> Iterator[int]:
+    yield from map(int, re.findall(r"--port[= ](\d+)", " ".join(list_words(container))))
+    yield from (each["containerPort"] for each in listed_in(container, "ports"))

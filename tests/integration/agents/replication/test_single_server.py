@@ -1,8 +1,12 @@
 """What `hamgr replicate` learns from the single server before it restarts it."""
 
+import socket
+from dataclasses import replace
+
 import pytest
 from fixtures.databases import needs_mariadb
-from hamgr_agents.set_agent.single_server import judge_server
+from hamgr_agents.set_agent import single_server
+from hamgr_agents.set_agent.single_server import judge_pod
 
 from hamgr.executor.ocf import Ocf
 
@@ -18,16 +22,32 @@ def start_single(databases, *arguments):
     return server
 
 
+def make_pod(server, *others):
+    main = {"name": "db", "image": "example.com/team/store:7", "ports": [{"containerPort": server.port}]}
+    main["volumeMounts"] = [{"name": "data", "mountPath": str(server.data)}]
+    return {"containers": [*others, main], "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "c"}}]}
+
+
 def judge(server, *statements):
     server.sql("SET sql_log_bin = 0", *statements)
-    with server.session() as session:
-        return judge_server(session, str(server.data), DEFAULTS)
+    return judge_pod(server.login(), make_pod(server), DEFAULTS)
+
+
+def test_the_servers_container_and_port_are_found_by_asking(databases, monkeypatch):
+    server = start_single(databases)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        monkeypatch.setattr(single_server, "_USUAL_PORT", closed.getsockname()[1])
+        login = replace(server.login(), port=closed.getsockname()[1])
+        backup = make_pod(server)["containers"][0] | {"name": "backup", "image": "mariadb:11.4", "ports": []}
+        found = judge_pod(login, make_pod(server, {"name": "exporter"}, backup), DEFAULTS).attributes
+    assert (found["container"], found["sql_port"]) == ("db", str(server.port))
 
 
 def test_the_scheduler_is_kept_as_the_running_server_has_it_and_no_dormant_event_is_enabled(databases):
     server = start_single(databases, "--skip-log-bin")
     result = judge(server, "CREATE EVENT app.old ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO DO 1")
-    assert result.attributes == {"events": "false", "trust_function_creators": "true"}
+    assert result.attributes == {"events": "false", "trust_function_creators": "true", "sql_port": str(server.port)}
     assert "`events: false`" in result.reason
     result = judge(server, "SET GLOBAL event_scheduler = ON")
     assert (result.rc, "would enable event app.old" in result.reason) == (Ocf.ERR_GENERIC, True)
@@ -38,7 +58,7 @@ def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(d
     unsafe = ("--sync-binlog=0", "--binlog-format=MIXED", "--server-id=7", "--replicate-ignore-db=cache")
     server = start_single(databases, "--log-bin=shop", "--log-bin-trust-function-creators=0", *unsafe)
     result = judge(server, "SET GLOBAL max_connections = 77", "CREATE TABLE app.old (id INT PRIMARY KEY) ENGINE=MyISAM")
-    assert result.attributes == {"events": "false", "trust_function_creators": "false", "log_bin": "shop"}
+    assert result.attributes.items() > {"trust_function_creators": "false", "log_bin": "shop"}.items()
     for text in (
         *("sync_binlog from 0 to 1", "binlog_format from MIXED to ROW", "server_id from 7 to 1"),
         *("replicate_ignore_db from cache to empty", "changed: max_connections", "table app.old (MyISAM)"),
@@ -52,6 +72,7 @@ def test_the_binary_log_is_kept_and_each_forced_setting_that_differs_is_listed(d
     [
         ("--binlog-ignore-db=cache", "DO 1", "remove binlog_ignore_db"),
         ("--version=10.6.20-MariaDB", "DO 1", "10.6.20 is not supported"),
+        ("--version=8.0.36", "DO 1", "8.0.36 is not supported"),
         ("--read-only=1", "DO 1", "it is read-only"),
         ("--init-file=/dev/null", "DO 1", "remove init_file"),
         ("--skip-log-bin", "CHANGE MASTER TO MASTER_HOST = '127.0.0.1'", "replicates from another server"),
