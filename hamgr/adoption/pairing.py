@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from itertools import chain, count
 
@@ -154,11 +154,12 @@ class Pairing:
         return Patch(PVC, self.claims[number], namespace, marks)
 
     def give_disk(self, workload: Workload, number: int) -> Obj:
-        """Return the patch's body after which the workload's own pod can serve from an instance's disk."""
+        """Return the strategic patch after which the workload's own pod can serve from an instance's disk."""
         names = [each["name"] for each in workload.pod_spec["containers"]]
         known = name if (name := self.kept.get("container", "")) in names else ""
         server = find_server_container(workload.template_with_claims["spec"], known)
-        spec: Obj = {"containers": hide_saved_directory(workload.pod_spec, [server["name"]] if server else [])}
+        assert server is not None
+        spec: Obj = {"containers": [{"name": server["name"], "args": hide_saved_directory(server)}]}
         if number:
             spec["volumes"] = with_own_claim(workload.pod_spec, self.claims[number])["volumes"]
         return {"spec": {"template": {"spec": spec}}}
@@ -219,14 +220,10 @@ class Pairing:
         return text
 
 
-def hide_saved_directory(pod_spec: Obj, servers: Container[str]) -> list[Obj]:
-    """Return the pod's containers, with the argument `HIDE_SAVED` for those of these names."""
-
-    def add_argument(container: Obj) -> Obj:
-        arguments = list(container.get("args") or ())
-        return container | {"args": arguments + [HIDE_SAVED] * (HIDE_SAVED not in arguments)}
-
-    return [add_argument(each) if each["name"] in servers else each for each in pod_spec["containers"]]
+def hide_saved_directory(container: Obj) -> list[str]:
+    """Return the container's arguments with `HIDE_SAVED`."""
+    arguments = list(container.get("args") or ())
+    return arguments + [HIDE_SAVED] * (HIDE_SAVED not in arguments)
 
 
 def _make_claim_pattern(workload: Workload) -> str | None:

@@ -12,7 +12,7 @@ import yaml
 
 from hamgr.adoption.pairing import HIDE_SAVED, hide_saved_directory
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
-from hamgr.kube.claim_marks import MEMBER, STALE, read_marks
+from hamgr.kube.claim_marks import MEMBER, STALE, Marks, read_marks
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LABEL_ROLE, LABEL_SERVES, PVC, SERVICE, Obj, annotations_of, labels_of, name_of
@@ -50,19 +50,22 @@ def patch_manifests(text: str, kube: Kube, reference: str, namespace: str) -> st
 
 def _list_patches(kube: Kube, rendered: Workload, services: Sequence[Obj]) -> Iterator[Patch]:
     """The claims' marks outlast the workload, so a release that is installed again stays a pair too."""
-    claims = kube.list(PVC.collection(rendered.namespace)).items
-    marks = [read_marks(claim) for claim in claims if name_of(claim) in rendered.claims]
+    marks = {name_of(claim): read_marks(claim) for claim in kube.list(PVC.collection(rendered.namespace)).items}
     try:
         live = Workload.read(kube, str(rendered), rendered.namespace)
     except NotFound:
-        if not any(each.copy for each in marks):  # the wrong cluster, perhaps
+        if not any(marks.get(claim, Marks()).copy for claim in rendered.claims):  # the wrong cluster, perhaps
             raise
         live = rendered
-    if kept := next((each.primary_claim for each in marks if each.copy == STALE), ""):
+    if len(rendered.claims) == 1 and (kept := _find_kept_claim(rendered.claims[0], live, marks)):
         yield _patch_pod(rendered, volumes=with_own_claim(rendered.pod_spec, kept).get("volumes"))
     if hiding := [each["name"] for each in live.pod_spec["containers"] if HIDE_SAVED in (each.get("args") or ())]:
-        yield _patch_pod(rendered, containers=hide_saved_directory(rendered.pod_spec, hiding))
-    is_set = any(read_marks(claim).copy == MEMBER for claim in claims if name_of(claim) in live.claims)
+        containers = rendered.pod_spec["containers"]
+        changed = [
+            each | {"args": hide_saved_directory(each)} if each["name"] in hiding else each for each in containers
+        ]
+        yield _patch_pod(rendered, containers=changed)
+    is_set = any(marks.get(claim, Marks()).copy == MEMBER for claim in live.claims)
     if not (is_set or is_adopted(live.obj)):
         return
     yield rendered.make_patch(lent=True)
@@ -77,6 +80,15 @@ def _list_patches(kube: Kube, rendered: Workload, services: Sequence[Obj]) -> It
         has_own_role = any(key.startswith("hamgr.io/") for key in service["spec"]["selector"])
         if not has_own_role and (LABEL_ROLE in selector or LABEL_SERVES in selector or (is_set and not is_exempt)):
             yield rendered.lend_service(now, parked_too=LABEL_SERVES in selector)
+
+
+def _find_kept_claim(claim: str, live: Workload, marks: Mapping[str, Marks]) -> str:
+    """Return the claim that `unreplicate --keep 1` has put in place of this one, or an empty string.
+
+    The name decides, because the user may have deleted the old claim, which Helm would then create again, empty.
+    """
+    kept = next((each for each in live.claims if re.fullmatch(re.escape(claim) + "(-1)+", each)), "")
+    return kept or (marks[claim].primary_claim if claim in marks and marks[claim].copy == STALE else "")
 
 
 def _patch_pod(workload: Workload, **spec: object) -> Patch:

@@ -227,7 +227,10 @@ class Replication:
         write = WriteFile(self._without.text, self.after.text, f"replicate {workload} -n {workload.namespace}")
         # The marks follow the revision: `unreplicate` takes marks without a history for a store that was lost.
         marks = [pairing.mark_claim(workload.namespace, number, mark_member(pairing.server)) for number in (0, 1)]
-        start: list[Step] = [*map(Change, marks), wait_until(handover, "the primary serves", self.pair.find_unpromoted)]
+        start: list[Step] = [
+            *map(Change, marks),
+            wait_until(handover, "the primary serves. If it fails, use `hamgr unreplicate`", self.pair.find_unpromoted),
+        ]
         copy = Do(
             "Wait until the replica can take over.", partial(handover.wait, self.pair.find_uncopied, per_answer=True)
         )

@@ -70,7 +70,7 @@ class Unreplication:
         self._made = [(kind, obj) for kind, obj in found if obj and labels_of(obj).get(LABEL_MADE_FOR) == pairing.stem]
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
         self._disk = pairing.give_disk(workload, self.keep) if self._has_served else {}
-        self._single = replace(handover, workload=workload.patched(self._disk))
+        self._single = replace(handover, workload=workload.with_claim(self.kept))
         self._adoption = None
         if pairing.mode == ADOPTED:
             services = [each for each in workload.find_services(kube) if not _is_headless(each)]
@@ -81,7 +81,8 @@ class Unreplication:
         if self.pairing.mode != ADOPTED:
             self._single.require_unreserved_claims()
         if self.kept not in self.marks:
-            raise self._refuse_disk(f"claim {self.kept} does not exist")
+            choice = f": keep claim {self.other} with --keep {1 - self.keep}" if self.other in self.marks else ""
+            raise AdoptionError(f"cannot unreplicate {self._workload}: claim {self.kept} does not exist{choice}")
         if self._ids:
             self._pair.require_no_fence()
             status = self._leader.read_status()
@@ -131,7 +132,7 @@ class Unreplication:
             stop.append(wait_until(handover, f"{pairing.server}:{self.keep} is in sync", self._find_backlog))
             stop.append(Do("", self._switch_over, (f"hamgr switchover {pairing.clone}",)))
         if self._ids:  # the annotation tells a later run what the cluster file no longer does
-            stop += [Change(pairing.record_on(workload)), *self._removal]
+            stop += [Change(replace(pairing, survivor=None).record_on(workload)), *self._removal]
         stop.append(await_stop(handover, self._leader, pairing.claims))
         text = f"Check that claim {self.kept} has every write. Do not go on if this fails, or prints other steps:"
         command = f"hamgr unreplicate {workload} -n {workload.namespace} --keep {self.keep} --dry-run"
@@ -146,7 +147,7 @@ class Unreplication:
         if self._adoption is None:
             yield Phase(title, [*restore_services(workload, self._services), *self._start_plain()])
         else:
-            disk = [Change(workload.make_own_patch(self._disk))] if self._disk else []
+            disk = [Change(workload.make_own_patch(self._disk, is_strategic=True))] if self._disk else []
             yield Phase(title, [*restore_services(workload, filter(_is_headless, self._services)), *disk])
             yield from self._adoption.list_phases()
         yield Phase("", list(self._clean_up()))
@@ -166,7 +167,7 @@ class Unreplication:
         if is_adopted(workload.obj):  # a Deployment would start its next pod beside one that is terminating
             yield wait_until(single, f"the pod of {workload} is gone", single.find_own_pod)
         label = {"metadata": {"labels": PROTECT_LABELS}} if self.pairing.mode == PROTECTED else {}
-        yield from give_back(single, workload.make_own_patch(self._disk, workload.make_patch(lent=False).body, label))
+        yield from give_back(single, workload.make_start_patch(self._disk, label))
         yield from remove_leftovers(single)
 
     def _clean_up(self) -> Iterator[Step]:

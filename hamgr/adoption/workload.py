@@ -28,7 +28,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import has_ended
-from hamgr.kube.volumes import claims_among, claims_of, claims_of_set, volumes_as_used
+from hamgr.kube.volumes import claims_among, claims_of, claims_of_set, volumes_as_used, with_own_claim
 from hamgr.kube.workloads import ADOPTED_GATE
 
 KINDS = dict.fromkeys(("deployment", "deployments", "deploy"), DEPLOYMENT)
@@ -43,15 +43,17 @@ class AdoptionError(Exception):
 
 
 class Patch(NamedTuple):
-    """A JSON merge patch."""
+    """A JSON merge patch, or a strategic one, which merges containers, volumes and gates by name."""
 
     kind: Kind
     name: str
     namespace: str
     body: Obj
+    is_strategic: bool = False
 
     def apply(self, kube: Kube, **params: Any) -> None:
-        kube.patch_merge(self.kind.path(self.name, self.namespace), self.body, **params)
+        send = kube.patch_strategic if self.is_strategic else kube.patch_merge
+        send(self.kind.path(self.name, self.namespace), self.body, **params)
 
 
 @dataclass(frozen=True)
@@ -149,13 +151,23 @@ class Workload:
         plain = _strip_labels(service["spec"].get("selector") or {})
         return bool(plain) and plain.items() <= self.pod_labels.items()
 
-    def make_own_patch(self, *bodies: Obj) -> Patch:
+    def make_own_patch(self, *bodies: Obj, is_strategic: bool = False) -> Patch:
         """Return one patch of the workload with all these changes."""
-        return Patch(self.kind, self.name, self.namespace, reduce(_combine, bodies, {}))
+        return Patch(self.kind, self.name, self.namespace, reduce(_combine, bodies, {}), is_strategic)
 
-    def patched(self, body: Obj) -> Workload:
-        """Return the workload as it will be after a patch that removes nothing."""
-        return replace(self, obj=_combine(self.obj, body))
+    def with_claim(self, claim: str) -> Workload:
+        """Return the workload as it will be with this claim in place of its own."""
+        if claim in self.claims:
+            return self
+        pod = with_own_claim(self.pod_spec, claim)
+        return replace(self, obj=_combine(self.obj, {"spec": {"template": {"spec": pod}}}))
+
+    def make_start_patch(self, *strategic: Obj) -> Patch:
+        """Return one strategic patch with these changes, which also runs the workload's own pod again."""
+        has_others = any(gate["name"] != ADOPTED_GATE for gate in listed_in(self.pod_spec, "schedulingGates"))
+        gates = [{"name": ADOPTED_GATE, "$patch": "delete"}] if has_others else None
+        start = {"spec": {"replicas": 1, "template": {"spec": {"schedulingGates": gates}}}}
+        return self.make_own_patch(*strategic, start, is_strategic=True)
 
     def make_patch(self, *, lent: bool) -> Patch:
         """Return the patch that stops the workload's own pod, or runs it again."""

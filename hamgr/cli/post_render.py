@@ -28,7 +28,7 @@ def explain_helm_route(workload: Workload) -> str:
 
 
 def _write_plugin(directory: Path) -> None:
-    command = {"command": sys.executable, "args": ["-m", "hamgr.cli.main", "post-render"]}
+    command = {"command": sys.executable, "args": ["-P", "-m", "hamgr.cli.main", "post-render"]}
     plugin = {"apiVersion": "v1", "type": "postrenderer/v1", "name": "hamgr", "version": "1.0.0"}
     plugin_text = yaml.safe_dump(plugin | {"runtime": "subprocess", "runtimeConfig": {"platformCommand": [command]}})
     try:
@@ -41,7 +41,9 @@ def _write_plugin(directory: Path) -> None:
 @click.command()
 @click.argument("workload", required=False, metavar="[NAMESPACE/KIND/NAME]")
 @click.option("--kube-context", default="", help="The kubeconfig's context. Helm does not pass on its own.")
-@click.option("--write-plugin", type=click.Path(path_type=Path), help="Write a Helm 4 plugin to this directory.")
+@click.option(
+    "--write-plugin", type=click.Path(readable=False, path_type=Path), help="Write a Helm 4 plugin to this directory."
+)
 @click.pass_context
 def post_render(ctx: click.Context, /, *, workload: str, kube_context: str, write_plugin: Path | None) -> int:
     """Copy manifests from stdin to stdout, with what hamgr has changed in a live workload and its Services."""

@@ -18,8 +18,9 @@ _HEADER = "Carry out these steps in order. Where Git has a field or the cluster 
 
 def render_patches(patches: Iterable[Patch]) -> str:
     return "\n".join(
-        f"kubectl -n {namespace} patch {kind.name.lower()} {name} --type=merge -p {shlex.quote(json.dumps(body))}"
-        for kind, name, namespace, body in patches
+        f"kubectl -n {each.namespace} patch {each.kind.name.lower()} {each.name} "
+        f"--type={'strategic' if each.is_strategic else 'merge'} -p {shlex.quote(json.dumps(each.body))}"
+        for each in patches
     )
 
 

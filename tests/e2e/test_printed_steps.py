@@ -20,7 +20,7 @@ pytestmark = [
 ]
 
 EXPORTER = {"name": "exporter", "image": "example.com/exporter:1", "command": ["sleep", "3600"]}
-START = "exec mariadbd --no-defaults --user=mysql --datadir=/var/lib/mysql --socket=/tmp/s --pid-file=/tmp/pid"
+START = "exec mariadbd --no-defaults --user=mysql --skip-name-resolve --datadir=/var/lib/mysql --socket=/tmp/s"
 
 
 def follow(stage, verb):

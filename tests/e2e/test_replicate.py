@@ -91,7 +91,8 @@ def test_an_unsuitable_server_is_refused_or_restored_and_replicated_once_it_is_c
         assert uid_of(stage.active_pod()) == uid_of(pod)
         label_manager(None)
 
-        stage.restart_pod(containers=[server | {"args": ["--binlog-ignore-db=cache"]}])  # unseen without a binary log
+        env = [*server["env"], {"name": "FILTER", "value": "--binlog-ignore-db=cache"}]
+        stage.restart_pod(containers=[server | {"env": env, "args": ["$(FILTER)"]}])  # unseen without a binary log
         with pytest.raises(NotInTime, match=r"(?s)Restoring.*remove binlog_ignore_db"):
             stage.convert("replicate", "--zone=b")
         stage.assert_single()

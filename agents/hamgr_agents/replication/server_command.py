@@ -1,4 +1,4 @@
-"""Checks that the arguments which hamgr appends to a container reach its server. Pure."""
+"""Checks that hamgr's arguments reach the server of a container, and that its own suit a set. Pure."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import Any
 
 _SHELLS = ("sh", "bash", "dash", "ash", "zsh")
 _SERVER = re.compile(r"(mariadbd|mysqld)([-_]safe)?|(docker|mariadb)-entrypoint(\.sh)?")
+_LOG_OPTION = re.compile(r"--(?:loose[-_])?(binlog[-_](?:do|ignore)[-_]db|log[-_]bin[-_]index)[= ](\S+)")
 _ALL_ARGUMENTS = re.compile(r"\$\{?[@*]")
 
 
@@ -40,6 +41,14 @@ def explain_unknown_command(container: Mapping[str, Any]) -> str:
         f"container {container['name']} runs {' '.join(words)}, which may drop the arguments that a set needs. If it "
         "passes them on to the server, show that with an option in `args`, such as --skip-slave-start"
     )
+
+
+def explain_dormant_options(container: Mapping[str, Any], data: PurePosixPath) -> str:
+    """Return the options that no set can have, and that a server without a binary log does not report."""
+    found = _LOG_OPTION.findall(" ".join(list_words(container)))
+    unfit = [name for name, value in found if "index" not in name or not (data / value).is_relative_to(data)]
+    names = " and ".join(sorted({name.replace("-", "_") for name in unfit}))
+    return names and f"remove {names} from its arguments, because a set needs a complete binary log beside its data"
 
 
 def _find_script(words: list[str]) -> tuple[str, list[str]] | None:

@@ -19,7 +19,7 @@ from hamgr_agents.durability import volume_at
 from hamgr_agents.mariadb import PASSWORD_VARIABLES
 from hamgr_agents.observation import access
 from hamgr_agents.replication.instance_pod import find_data_directory
-from hamgr_agents.replication.server_command import explain_unknown_command, list_words
+from hamgr_agents.replication.server_command import explain_dormant_options, explain_unknown_command, list_words
 from hamgr_agents.replication.steps import why_misconfigured
 from hamgr_agents.replication.versions import why_unsupported
 from hamgr_agents.set_agent.access import SetAccess
@@ -70,7 +70,7 @@ def judge_pod(login: Login, spec: Obj, params: Mapping[str, str]) -> ActionResul
         if base.startswith("/opt/bitnami") and not server.get("command"):
             return ActionResult(Ocf.ERR_GENERIC, "Bitnami's image takes no server arguments and has no socat")
         directory = find_data_directory(spec, server["name"])
-        if why := explain_unknown_command(server):
+        if why := explain_unknown_command(server) or explain_dormant_options(server, PurePosixPath(directory)):
             return ActionResult(Ocf.ERR_GENERIC, why)
         result = judge_server(session, directory, params)
     found = {"sql_port": str(port)} | ({"container": server["name"]} if len(spec["containers"]) > 1 else {})

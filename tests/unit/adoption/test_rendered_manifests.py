@@ -7,7 +7,7 @@ from fixtures.mode_world import NAMESPACE, World
 from hamgr.adoption.rendered import patch_manifests
 from hamgr.adoption.workload import AdoptionError
 from hamgr.kube.errors import NotFound
-from hamgr.kube.objects import DEPLOYMENT, SERVICE, STATEFUL_SET
+from hamgr.kube.objects import DEPLOYMENT, PVC, SERVICE, STATEFUL_SET
 
 UNTOUCHED = "# Source: settings.yaml\nkind: ConfigMap\nmetadata: {name: db}\ndata: {day: 2020-01-01}\n"
 
@@ -36,6 +36,15 @@ def test_the_original_manifests_come_out_as_the_live_objects_are(kind, commands)
     patched = patch_manifests(original, world, world.workload, NAMESPACE)
     specs, live = ([each.get("spec") for each in yaml.safe_load_all(text)] for text in (patched, render(world)))
     assert (specs, UNTOUCHED in patched) == (live, True)
+
+
+def test_the_kept_claim_stays_in_use_after_the_stale_one_was_deleted():
+    world = World()
+    chart = render(world)
+    world.order("replicate")
+    world.order("unreplicate", "--keep=1")
+    del world.objects[PVC.path("data", NAMESPACE)]
+    assert '"claimName": "data-1"' in patch_manifests(chart, world, world.workload, NAMESPACE)
 
 
 def test_a_new_image_and_the_spelling_of_scalars_pass_and_a_new_service_gets_the_role():

@@ -114,6 +114,18 @@ def test_printed_steps_stop_at_their_check_if_the_pair_fails_over_meanwhile():
     assert world.served_from == []
 
 
+def test_a_choice_of_a_disk_is_void_once_the_set_has_run_again():
+    world = make_world("replicate")
+    with_set, world.changes_left = world.revisions[-1], 3  # up to the annotation that records the choice
+    with pytest.raises(Killed):
+        world.order("unreplicate")
+    assert '"survivor": 0' in str(world.read(DEPLOYMENT, "db"))
+    world.write_file(EMPTY, with_set)
+    world.switch_over(None)
+    world.order("unreplicate", "--keep=1")
+    assert set(world.served_from) == {"data-1"}
+
+
 @pytest.mark.parametrize(("primary", "served"), [(0, {"data"}), (1, set())])
 def test_a_removed_set_that_replicate_did_not_make_is_released_only_on_its_last_primarys_claim(primary, served):
     world = make_world("replicate unmark revert")

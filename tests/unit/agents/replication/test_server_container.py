@@ -5,7 +5,7 @@ from pathlib import PurePosixPath
 import pytest
 from hamgr_agents.pod_template import TemplateError
 from hamgr_agents.replication.instance_pod import Account, Instance, Server, find_data_directory, with_instance
-from hamgr_agents.replication.server_command import explain_unknown_command
+from hamgr_agents.replication.server_command import explain_dormant_options, explain_unknown_command
 from hamgr_agents.set_agent.single_server import choose_container
 
 DATA = PurePosixPath("/var/lib/mysql")
@@ -76,3 +76,17 @@ def test_a_command_that_passes_arguments_on_is_accepted(words):
 @pytest.mark.parametrize("command", [["/start.sh"], ["bash", "/scripts/start.sh"]])
 def test_a_script_that_may_drop_arguments_is_named(command):
     assert "start.sh, which may drop" in explain_unknown_command(SERVER | {"command": command})
+
+
+@pytest.mark.parametrize(
+    ("argument", "name"),
+    [
+        ("--binlog-ignore-db=cache", "binlog_ignore_db"),
+        ("--loose_binlog_do_db=app", "binlog_do_db"),
+        ("--log-bin-index=/tmp/index", "log_bin_index"),
+        ("--log-bin-index=index", ""),
+    ],
+)
+def test_an_option_that_only_matters_with_a_binary_log_is_refused_without_one(argument, name):
+    why = explain_dormant_options(SERVER | {"args": [argument]}, DATA)
+    assert why.startswith(f"remove {name} ") if name else not why
