@@ -29,7 +29,7 @@ from hamgr.adoption.workload import AdoptionError
 from hamgr.api.requests import Switchover
 from hamgr.api.status import NodeStatus, StatusDoc
 from hamgr.executor.replicas import ReplicaStatus
-from hamgr.executor.sets import has_stopped_following, is_in_step, is_kept_out
+from hamgr.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.claim_marks import clear_marks, mark_stale
 from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
 from hamgr.kube.volumes import claims_of
@@ -71,6 +71,7 @@ class Unreplication:
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
         self._disk = pairing.give_disk(workload, self.keep) if self._has_served else {}
         self._single = replace(handover, workload=workload.with_claim(self.kept))
+        self.damaged_tables = ""
         self._adoption = None
         if pairing.mode == ADOPTED:
             services = [each for each in workload.find_services(kube) if not _is_headless(each)]
@@ -90,6 +91,20 @@ class Unreplication:
                 raise AdoptionError(f"hamgr may not stop {self.pairing.clone}: run `hamgr manage` or `maintenance off`")
             if self._needs_switchover:
                 self._find_backlog()
+            else:
+                self._check_damage(status)
+
+    def _check_damage(self, status: StatusDoc) -> None:
+        """A primary that crashed with tables that are not crash-safe may lack rows, whatever its GTIDs say."""
+        attributes = {key: value for node in status.nodes if node.online for key, value in node.attributes.items()}
+        kept, other = (f"{self.pairing.server}:{number}" for number in (self.keep, 1 - self.keep))
+        self.damaged_tables = attributes.get(f"{DAMAGED}{kept}", "")
+        if self.damaged_tables and is_in_step(other, attributes) and not attributes.get(f"{DAMAGED}{other}"):
+            choice = f", or keep claim {self.other} with --keep {1 - self.keep}" * self.pairing.can_keep(1 - self.keep)
+            raise AdoptionError(
+                f"cannot unreplicate {self._workload}: {kept} has crashed, and may lack rows of {self.damaged_tables}. "
+                f"Run `hamgr switchover {self.pairing.clone}` first, so that it gets a new copy{choice}"
+            )
 
     def confirm_disk(self) -> None:
         """Refuse to print steps for a disk that may lack writes. Until the set is removed, one of the steps checks."""

@@ -39,6 +39,10 @@ def _summarize(planned: Unreplication, workload: Workload) -> Iterator[str]:
     advice = f"Delete claim {planned.other} when you no longer need it."
     if (marks := planned.marks.get(planned.other)) and marks.stray_writes:
         advice = f"Check claim {planned.other} before you delete it: it may have stray writes ({marks.stray_writes})."
+    elif planned.damaged_tables:
+        advice = (
+            f"Keep claim {planned.other} until you have checked {planned.damaged_tables}: a crash may have cost rows."
+        )
     yield f"{workload} is a single database again, {planned.pairing.mode}. {advice}"
 
 

@@ -114,6 +114,14 @@ def test_printed_steps_stop_at_their_check_if_the_pair_fails_over_meanwhile():
     assert world.served_from == []
 
 
+def test_a_damaged_primarys_disk_is_kept_only_if_the_other_is_no_better():
+    world = make_world("replicate")
+    world.attributes = {"damaged-db-db:0": "app.old"}
+    assert "may lack rows of app.old" in str(world.run("unreplicate").exception)
+    world.attributes["damaged-db-db:1"] = "app.old"
+    assert "Keep claim data-1 until you have checked app.old" in world.order("unreplicate")
+
+
 def test_a_choice_of_a_disk_is_void_once_the_set_has_run_again():
     world = make_world("replicate")
     with_set, world.changes_left = world.revisions[-1], 3  # up to the annotation that records the choice
