@@ -9,6 +9,8 @@ from hamgr.adoption.pairing import Pairing
 from hamgr.adoption.steps import Change, Step
 from hamgr.adoption.surviving_disk import find_last_primary, is_primarys_claim, read_primary
 from hamgr.adoption.workload import AdoptionError, Patch
+from hamgr.cib.instances import base_of
+from hamgr.cluster.tree import primitives
 from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.claim_marks import MEMBER, Marks, choose_disk, read_marks
 from hamgr.kube.objects import LABEL_RESOURCE, POD, PVC, name_of
@@ -27,6 +29,8 @@ def plan_unmarking(handover: Handover, leader: Leader | None, file: ClusterFile 
     handover.require_current_data(except_for=members)
     steps: list[Step] = []
     for name, its in members.items():
+        if file is not None and its.set in (base_of(each.id) for each in primitives(file.to_cib())):
+            raise AdoptionError(f"cannot release {workload}: the set {its.set} uses claim {name}. Remove it first")
         _require_last_primary(handover, leader, name, its)
         claims = kube.list(PVC.collection(workload.namespace)).items
         steps += [Change(Patch(PVC, each, workload.namespace, body)) for each, body in choose_disk(claims, name)]

@@ -151,7 +151,7 @@ def _warn_of_deletion(handover: Handover) -> list[str]:
 def _is_managed(planned: Release | OfflineRelease, handover: Handover) -> bool:
     workload = handover.workload
     is_lent = is_adopted(workload.obj) or workload.spec.get("replicas") == 0
-    is_unfinished = any(map(is_adopted, handover.list_revisions()))
+    is_unfinished = workload.spec.get("replicas") == 1 and any(map(is_adopted, handover.list_revisions()))
     return bool(
         (isinstance(planned, Release) and planned.ids) or is_lent or is_unfinished or handover.list_hamgr_pods()
     )

@@ -111,12 +111,11 @@ class Doctor:
         for primitive in facts.applications:
             name, agent = primitive.id, registry_name(primitive.agent)
             node = subjects[name].node or next(iter(facts.place_resource(subjects[name])[0].fitting), "")
-            is_known = node and agent in facts.file.agents
-            if not is_known or CHECK_START not in self.parts.agents.get(agent).other_actions():
+            if agent not in facts.file.agents or CHECK_START not in self.parts.agents.get(agent).other_actions():
                 continue
             meta = {PREVIEW: "true"} | ({} if number_of(name) is None else {GLOBALLY_UNIQUE: "true"})
             op = Op(base_of(name), agent, CHECK_START, node, name, 0, _START_CHECK_MS, values_of(primitive), meta)
-            if (result := self.parts.executor.look(op).result()).rc is not Ocf.OK:
+            if node and (result := self.parts.executor.look(op).result()).rc is not Ocf.OK:
                 text = f"{name} could not start: {result.reason}. Correct the template, or the policy or quota"
                 yield Finding("start-impossible", text, resource=name)
             if number_of(name) == 0 and CHECK_SINGLE in self.parts.agents.get(agent).other_actions():
