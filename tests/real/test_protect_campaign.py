@@ -1,7 +1,7 @@
 """Random schedules of operators' actions and faults against protected workloads: `make campaign-protected`.
 
 HAMGR_SEEDS lists the seeds, in place of HAMGR_SEED and HAMGR_SCHEDULES. HAMGR_RELEASE names a commit whose chart and
-image to install. HAMGR_FAILOVER_S is the time of an ordinary failover, which is otherwise measured in each cluster.
+image to install. HAMGR_FAILOVER_S is the time of an ordinary failover, which is otherwise measured first.
 """
 
 import os
@@ -31,7 +31,8 @@ class Campaign:
 
     def __init__(self, directories, release):
         self._directories, self._release = directories, release
-        self._running, self._cluster, self._nodes, self._failover_s = ExitStack(), None, 0, inf
+        self._running, self._cluster, self._nodes = ExitStack(), None, 0
+        self._failover_s = {}  # by the number of nodes
         self.played = []
 
     def close(self):
@@ -41,7 +42,9 @@ class Campaign:
     def play(self, schedule):
         if self._cluster is None or self._nodes != schedule.nodes:
             self._start_cluster(schedule.nodes)
-        play = self._run(schedule, self._failover_s)
+        if schedule.nodes not in self._failover_s:
+            self._failover_s[schedule.nodes] = float(os.environ.get("HAMGR_FAILOVER_S") or self._measure_failover())
+        play = self._run(schedule, self._failover_s[schedule.nodes])
         self.played.append(schedule)
         return play
 
@@ -51,15 +54,14 @@ class Campaign:
         self._running.enter_context(cluster.installed())
         cluster.await_hamgr()
         self._cluster, self._nodes = cluster, nodes
-        if known := os.environ.get("HAMGR_FAILOVER_S"):
-            self._failover_s = float(known)
-            return
-        play = self._run(make_ordinary_crash(nodes), inf)
+
+    def _measure_failover(self):
+        play = self._run(make_ordinary_crash(self._nodes), inf)
         if play.found or self._cluster is None:
-            self.close()
             pytest.fail(f"an ordinary crash was not clean: see {RESULTS / 'seed-0'}")
-        self._failover_s = max(gap.took_s for gap in play.gaps)
-        print(f"an ordinary failover on {nodes} nodes takes {self._failover_s:.1f} s")
+        took_s = max(gap.took_s for gap in play.gaps)
+        print(f"an ordinary failover on {self._nodes} nodes takes {took_s:.1f} s")
+        return took_s
 
     def _run(self, schedule, failover_s):
         cluster, began, is_whole = self._cluster, time.monotonic(), False
