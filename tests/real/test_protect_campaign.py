@@ -72,7 +72,7 @@ class Campaign:
                 play.run(failover_s)
                 print(*play.summary, *play.found, sep="\n")
                 cluster.delete_workloads()
-            is_whole = cluster.within(RESET_S, cluster.is_idle)
+            is_whole = not play.found or cluster.within(RESET_S, cluster.is_idle)
         finally:
             if not is_whole:
                 self.close()
