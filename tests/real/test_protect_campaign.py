@@ -52,6 +52,7 @@ class Campaign:
         self.close()
         cluster = CampaignCluster(self._directories.mktemp("campaign") / "sandbox", PROFILE, nodes, self._release)
         self._running.enter_context(cluster.installed())
+        cluster.let_kubelets_read_claims()
         cluster.await_hamgr()
         self._cluster, self._nodes = cluster, nodes
 
