@@ -20,7 +20,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import delete_gracefully
 from hamgr.kube.volumes import before_scaling, claims_of_set, written_claims
-from hamgr.kube.workloads import has_gate
+from hamgr.kube.workloads import find_parent, has_gate
 
 _KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
 
@@ -38,11 +38,8 @@ def is_server(pod: Obj, marks: Marks) -> bool:
 
 def find_workload(pod: Obj) -> str:
     """Return KIND/NAME of the pod's Deployment or StatefulSet, or an empty string."""
-    owner, suffix = controller_of(pod), f"-{labels_of(pod).get('pod-template-hash')}"
-    if owner.get("kind") == STATEFUL_SET.name:
-        return f"statefulset/{owner['name']}"
-    is_deployed = owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix)
-    return f"deployment/{owner['name'].removesuffix(suffix)}" if is_deployed else ""
+    parent = find_parent(pod)
+    return f"{parent[0].name.lower()}/{parent[1]}" if parent else ""
 
 
 def describe_server(pod: Obj) -> str:
