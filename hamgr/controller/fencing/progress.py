@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterator
 
 import structlog
 
+from hamgr.cluster.local_proofs import list_unstopped
+from hamgr.cluster.membership import UP
 from hamgr.cluster.released import released_resources, stops_before, waiting_for_it
 from hamgr.cluster.removal import running_on
 from hamgr.cluster.tree import primitives
@@ -53,7 +55,9 @@ class FenceProgress:
             return  # who waits for it waits for the fence that has taken its place
         run = self._transitions.run
         waiting = () if run is None or ended.pods_of is not None else run.fences_of(ended.node)
-        if ended.succeeded:
+        if self._has_spared_live_node(record):
+            self._cluster_state.settle_fence(ended.node, record.id)
+        elif ended.succeeded:
             self._apply(ended, detached=Phase.DETACH in spec_of(record).phases)
         else:
             for resource in ended.pods_of or ():
@@ -64,6 +68,13 @@ class FenceProgress:
         if not waiting or not ended.succeeded:
             how = "succeeded" if ended.succeeded else "failed"
             self._transitions.reschedule(f"fencing of {ended.target} has {how}")
+
+    def _has_spared_live_node(self, record: FenceRecord) -> bool:
+        """Whether the fence has skipped all that the node runs, and the node is up. It then stays a member."""
+        node = record.target.node
+        has_skipped_all = record.fenced_whole_node and record.is_harmless and bool(record.skipped)
+        is_up = self._cluster_state.membership(node) in UP
+        return has_skipped_all and is_up and not list_unstopped(self._cluster_state.state(node))
 
     def _tell_end(self, record: FenceRecord) -> None:
         there = running_on(self._cluster.cib(), record.target.node, int(self._cluster.time().timestamp()))

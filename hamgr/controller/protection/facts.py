@@ -53,8 +53,14 @@ def gather_facts(
 
 
 def list_fenced_pods(records: Sequence[FenceRecord]) -> set[str]:
-    """Return the UIDs of the pods that do not serve, whatever the watch still says."""
-    return {pod.uid for record in records if record.outcome is not Outcome.FAILED for pod in record.pods}
+    """Return the UIDs of the pods that do not serve, whatever the watch still says.
+
+    A fence that has not deleted its pods yet may still skip them.
+    """
+    done = (
+        each for each in records if each.outcome is not Outcome.FAILED and (each.proofs or each.phase is Phase.DETACH)
+    )
+    return {pod.uid for record in done for pod in record.pods}
 
 
 def find_next_pod(workload: Workload, claims: Collection[str], fenced: Collection[str] = ()) -> Obj | None:

@@ -216,6 +216,23 @@ def test_a_kept_pod_ends_the_outage_when_its_node_returns(world):
     assert (world.failovers.are_running, read_incident(world).over) == (False, True)
 
 
+def test_a_fence_that_skips_everything_on_a_node_that_is_back_reports_no_further_outage(world):
+    record = crash(world)
+    world.silent.clear()
+    world.join("n3")
+    world.pass_time(1)
+    before = len(world.events)
+    world.report_fence(record, phase=Phase.DELETE)
+    world.fences[record.id] = record.to_json()
+    world.end_fence(record, {"db": reason("node-returned", node="n3")})
+    assert "workload_down" not in [each.code for each in world.events[before:]]
+    assert not [each for each in world.events[before:] if each.code == "node"]
+    assert world.cluster_state.membership("n3") == "member"
+    world.lead()
+    world.advance(0)
+    assert not [each for each in world.events[before:] if each.code == "node"]
+
+
 def test_a_deleted_node_that_answers_keeps_its_disk(world):
     world.kube.remove(NODE, "n3")
     world.pass_time()
