@@ -56,7 +56,7 @@ def follow(stage, verb):
 def test_the_printed_steps_make_a_pair_and_take_it_apart_without_losing_a_row(tmp_path):
     with running(ZonedCluster(tmp_path / "sandbox", "abc")) as stage, stage.writing(2) as await_rows:
         (server,) = stage.read(DEPLOYMENT)["spec"]["template"]["spec"]["containers"]
-        server |= {"image": "example.com/team/store:7", "ports": [], "args": []}
+        server |= {"image": "example.com/team/store:7", "args": []}
         stage.restart_pod(containers=[server | {"command": ["sh", "-c", START]}])
         pod = uid_of(stage.active_pod())
         code, output = stage.run("replicate", stage.workload, "--yes")
@@ -64,6 +64,7 @@ def test_the_printed_steps_make_a_pair_and_take_it_apart_without_losing_a_row(tm
 
         wrapped = server | {"command": ["sh", "-c", f'{START} "$@"', "--"]}
         stage.restart_pod(containers=[EXPORTER, wrapped], terminationGracePeriodSeconds=5)
+        await_rows()
         follow(stage, "replicate")
         assert stage.query("SELECT @@event_scheduler") == [("OFF",)]
         assert "is in the cluster file" in stage.run("forget-set", "mariadb-db")[1]
