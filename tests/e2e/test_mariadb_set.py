@@ -11,7 +11,7 @@ from dataclasses import replace
 
 import pymysql
 import pytest
-from fixtures.back_end import KUBERNETES
+from fixtures.back_end import IS_REAL, KUBERNETES
 from fixtures.long import long_but
 from fixtures.mariadb_cluster import PATIENCE_S, SetCluster, quiet_display, running
 from hamgr_sandbox.demo.cluster import NAMESPACE
@@ -49,6 +49,7 @@ def test_no_acknowledged_row_is_lost(stage, name):
 
 
 @pytest.mark.extended
+@pytest.mark.skipif(IS_REAL, reason="a real Kubernetes refuses that Service")
 def test_a_service_that_selects_the_replica_is_critical_until_it_selects_the_role(stage):
     def find_exposed():
         return [found for found in stage.status().findings if found.code == "replica-exposed"]
