@@ -12,6 +12,7 @@ import pytest
 from fixtures.protected_cluster import ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from fixtures.zoned_cluster import log
+from hamgr_sandbox.client import ApiError
 from hamgr_sandbox.demo.scenario import CREATE
 from hamgr_sandbox.demo.writer import Writer
 from hamgr_sandbox.errors import SandboxError
@@ -32,7 +33,10 @@ ACCOUNTS = {"root": "change-me", "app": "app"}
 class Stage(ProtectedCluster):
     def log_in(self, user="root", answer_s=2):
         """The Service gets another address when it is created again."""
-        if (address := self.sandbox.load_balancer_address("mariadb")) is None:
+        address = None
+        with suppress(ApiError):
+            address = self.sandbox.load_balancer_address("mariadb")
+        if address is None:
             raise ConnectionRefusedError("the Service has no address")
         login = {"host": address[0], "port": address[1], "user": user, "password": ACCOUNTS[user]}
         return pymysql.connect(**login, connect_timeout=1, read_timeout=answer_s, ssl_disabled=True, autocommit=True)
@@ -64,16 +68,17 @@ class Stage(ProtectedCluster):
     @contextmanager
     def without_hamgr(self):
         self.kubectl("scale", SYSTEM, "deployment/hamgr", "--replicas=0")
-        self.until(lambda: not self.ready_pods())
+        self.until(lambda: not self.kubectl("get", SYSTEM, "pods", "--output=name"))
+        token = self.status().token
         yield
         self.kubectl("scale", SYSTEM, "deployment/hamgr", f"--replicas={self.daemons}")
-        self.await_hamgr()
+        self.until(lambda: self.status().token != token)
 
     def delete_and_create(self):
         """Raise the refusal of the old manifest, after putting back the objects that it could not create."""
         items = json.loads(self.kubectl("get", OLD, "--output=json"))["items"]
         for each in items:
-            each["metadata"] = {key: each["metadata"][key] for key in ("name", "labels", "annotations")}
+            each["metadata"] = {key: each["metadata"].get(key) for key in ("name", "labels", "annotations")}
         self.kubectl("delete", OLD, "--cascade=foreground")
         try:
             self.kubectl("create", "--validate=false", OLD)
