@@ -30,6 +30,10 @@ def await_finding(stage, code, *words):
     stage.wait(is_reported, PATIENCE_S, f"the finding {code} with {words}")
 
 
+def find_instance(stage, number):
+    return next(filter(is_ready, stage.pods(f"hamgr.io/instance={number}")))
+
+
 def reseed(stage, number):
     stage.order("reseed", f"mariadb-db:{number}")
     claim = stage.claims[number]
@@ -51,7 +55,7 @@ def test_a_reset_selector_and_a_foreign_server_are_undone_and_their_writes_are_k
         stage.order("set", "mariadb-db", "param.on_divergence=reseed", "--yes")
         stage.await_pair()
 
-        replica = stage.instance(master=False)
+        replica = find_instance(stage, 1)
         with stage.connect_to(replica["status"]["podIP"], 3306) as misrouted:
             stage.request("patch", SERVICE.path("mariadb", NAMESPACE), {"spec": {"selector": {"hamgr.io/role": None}}})
             await_finding(stage, "set-overridden", "Service default/mariadb", "restored", stage.claims[1])
@@ -76,8 +80,9 @@ def test_a_reset_selector_and_a_foreign_server_are_undone_and_their_writes_are_k
         stage.order("enable", "mariadb-set")
         await_finding(stage, "stray-writes", f"{stage.claims[0]} ", "deployment/mariadb")
         await_finding(stage, "replica", "mariadb-db:0", "kept out")
-        assert stage.ask(f"SELECT number FROM {Writer.TABLE}", master=False) == [(7,)]
-        assert stage.query(f"SELECT number FROM {Writer.TABLE}") == []
+        stage.wait(stage.find_primary, PATIENCE_S, "the primary")
+        rows = [stage.ask_pod(find_instance(stage, number), f"SELECT number FROM {Writer.TABLE}") for number in (0, 1)]
+        assert rows == [[(7,)], []]
         reseed(stage, 0)
 
         stage.convert("unreplicate", "--keep=1")
@@ -87,7 +92,7 @@ def test_a_reset_selector_and_a_foreign_server_are_undone_and_their_writes_are_k
         stage.request("patch", workload, {"spec": {"template": {"spec": {"volumes": volumes}}}})
         await_finding(stage, "set-overridden", "cannot run", f"use-disk {stage.claims[0]} --accept-loss")
         stage.wait(lambda: not stage.pods(), PATIENCE_S, "the server on the stale disk to stop")
-        with pytest.raises(NotInTime, match="--accept-loss"):
+        with pytest.raises(NotInTime, match="add --accept-loss"):
             stage.order("use-disk", stage.claims[0], "--yes")
         stage.order("use-disk", stage.claims[0], "--accept-loss", "--yes", "-n", NAMESPACE)
         stage.request("patch", workload, STARTED)
