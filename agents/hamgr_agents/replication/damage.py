@@ -23,4 +23,4 @@ class Damage:
     def __str__(self) -> str:
         if self.is_certain:
             return f"it has crashed, and may have lost rows of {self.tables}"
-        return f"hamgr cannot ask its container hamgr-donor whether a crash has damaged {self.tables}"
+        return f"hamgr cannot ask the container hamgr-donor whether a crash has damaged {self.tables}"

@@ -499,9 +499,11 @@ def tend_replica(group: Group, since: Since) -> State:
 
 
 def find_disqualifying_damage(group: Group, number: int, rival: int) -> Damage:
-    """Return an instance's damage, unless its rival is damaged too. Both must answer."""
+    """Return an instance's damage, unless its rival is damaged too. It is certain if both are known."""
     damage = group.damage(number)
-    return Damage() if not damage or group.damage(rival) else damage
+    if not damage or not (other := group.damage(rival)):
+        return damage
+    return replace(damage, is_certain=False) if damage.is_certain and not other.is_certain else Damage()
 
 
 def fetch_from(group: Group, session: Session, record: SetRecord, master: Seen) -> None:

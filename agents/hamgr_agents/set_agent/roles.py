@@ -134,10 +134,8 @@ class InstanceRoles(SetAccess):
         with self._guard:
             patient = self._applying.get(ctx.instance, 0.0) > ctx.clock()
         try:
-            until, may_give_way = (
-                time.monotonic() + ctx.left_s(),
-                ctx.clock() >= self._resumes_until.get(ctx.instance, 0),
-            )
+            until = time.monotonic() + ctx.left_s()
+            may_give_way = ctx.clock() >= self._resumes_until.get(ctx.instance, 0.0)
             done = promote(self._group(ctx), until, accepted_by, patient=patient, may_give_way=may_give_way)
         except Damaged as error:  # only once: if the replica does not take over, a damaged master is better than none
             self._resumes_until[ctx.instance] = ctx.clock() + 2 * _REFUSED_S

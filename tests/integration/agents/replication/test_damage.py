@@ -46,12 +46,14 @@ def test_a_damaged_replica_asks_for_a_copy_and_cannot_take_over(databases):
         made.promote(1)
 
 
-def test_a_replica_keeps_its_data_if_the_primary_is_damaged_too_or_its_own_damage_is_unknown(databases):
+def test_a_replica_keeps_its_data_if_the_primary_is_damaged_too_or_a_damage_is_unknown(databases):
     made = start(databases)
     made.damage = {0: CRASHED, 1: CRASHED}
     assert (made.tend(1).fit, made.tend(1).stranded) == (True, False)
-    made.damage = {1: replace(CRASHED, is_certain=False)}
-    assert (made.tend(1).fit, made.tend(1).stranded, made.record.armed) == (False, False, {1})
+    unknown = replace(CRASHED, is_certain=False)
+    for damage in ({1: unknown}, {0: unknown, 1: CRASHED}):
+        made.damage = damage
+        assert (made.tend(1).fit, made.tend(1).stranded, made.record.armed) == (False, False, {1})
 
 
 def test_a_damaged_primary_gives_way_to_a_replica_which_first_gets_its_last_transactions(databases):

@@ -1,0 +1,40 @@
+"""A pair with a MyISAM table, whose primary crashes."""
+
+import pytest
+from fixtures.mariadb_cluster import running
+from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
+
+from hamgr.kube.objects import LABEL_INSTANCE, labels_of, name_of
+from hamgr.kube.pods import is_ready, node_of
+
+pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.mariadb, pytest.mark.timeout(900)]
+
+
+def await_new_copy(stage, number, total):
+    def is_reseeded():
+        is_ordered = any(f"mariadb-db:{number} reseeded: it has crashed" in each.text for each in stage.events())
+        return is_ordered and "can take over" in stage.run("list", "instances")[1]
+
+    stage.wait(is_reseeded, PATIENCE_S, f"a new copy for instance {number}")
+    stage.await_pair()
+    assert labels_of(stage.find_primary())[LABEL_INSTANCE] == str(1 - number)
+    sums = [stage.ask_pod(pod, "SELECT SUM(id) FROM demo.m") for pod in stage.pods() if is_ready(pod)]
+    assert sums == [[(total,)]] * 2
+
+
+def test_a_primary_whose_container_or_host_crashed_is_replaced_and_reseeded(tmp_path):
+    with running(ZonedCluster(tmp_path / "sandbox", verb="")) as stage:
+        stage.convert("replicate")
+        stage.await_pair()
+        primary = stage.find_primary()
+        stage.ask_pod(primary, "CREATE TABLE demo.m (id INT PRIMARY KEY) ENGINE=MyISAM")
+        stage.ask_pod(primary, "INSERT INTO demo.m SELECT seq FROM demo.seq_1_to_200")
+        stage.sandbox.kill_container(name_of(primary), "mariadb")
+        await_new_copy(stage, 0, 20100)
+
+        primary = stage.find_primary()
+        stage.ask_pod(primary, "UPDATE demo.m SET id = -id")
+        stage.sandbox.crash(node_of(primary))
+        stage.wait(lambda: (pod := stage.find_primary()) and name_of(pod) != name_of(primary), PATIENCE_S, "a failover")
+        stage.sandbox.start(node_of(primary))
+        await_new_copy(stage, 1, -20100)
