@@ -1,5 +1,7 @@
 """A pair with a MyISAM table, whose primary crashes."""
 
+import re
+
 import pytest
 from fixtures.mariadb_cluster import running
 from fixtures.zoned_cluster import PATIENCE_S, ZonedCluster
@@ -13,10 +15,9 @@ pytestmark = [pytest.mark.long, pytest.mark.root, pytest.mark.etcd, pytest.mark.
 def await_new_copy(stage, number, total):
     def is_reseeded():
         is_ordered = any(f"mariadb-db:{number} reseeded: it has crashed" in each.text for each in stage.events())
-        return is_ordered and "can take over" in stage.run("list", "instances")[1]
+        return is_ordered and re.search(r"(?=.* yes\n)(?=.*can take over)", stage.run("list", "instances")[1], re.S)
 
     stage.wait(is_reseeded, PATIENCE_S, f"a new copy for instance {number}")
-    stage.await_pair()
     assert labels_of(stage.find_primary())[LABEL_INSTANCE] == str(1 - number)
     sums = [stage.ask_pod(pod, "SELECT SUM(id) FROM demo.m") for pod in stage.pods() if is_ready(pod)]
     assert sums == [[(total,)]] * 2
