@@ -13,7 +13,9 @@ from hamgr.kube.claim_marks import mark_member, mark_stale
 
 def forget(resources=(), cached=None, live=None):
     def make_claim(marks):
-        return {"metadata": (marks or {}).get("metadata", {}) | {"name": "data", "namespace": "shop"}}
+        patch = (marks or {}).get("metadata", {})
+        metadata = {part: {key: value for key, value in patch[part].items() if value is not None} for part in patch}
+        return {"metadata": metadata | {"name": "data", "namespace": "shop"}}
 
     parts, leadership = Mock(), Mock()
     parts.cluster.configured.primitives = dict.fromkeys(resources)
