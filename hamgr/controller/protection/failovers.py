@@ -22,7 +22,7 @@ from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.outage_start import find_outage_start
 from hamgr.controller.protection.steps import Phase, choose_step
 from hamgr.controller.protection.view import FailoverView, is_serving
-from hamgr.fencer.records import FenceRecord, Protected
+from hamgr.fencer.records import FenceRecord, Outcome, Protected
 from hamgr.kube.objects import NODE, POD, Obj, listed_in, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.kube.volumes import claims_of
@@ -157,6 +157,8 @@ class Failovers:
             workload.list_disks(self._catalog.cache) if workload and is_wanted else ()
         )
         fenced = list_fenced_pods(taking)
+        if failover.is_down:  # though its node is back, a running fence may still delete the pod
+            fenced |= {pod.uid for each in taking if each.outcome is Outcome.PENDING for pod in each.pods}
         serving = (pod for pod in (workload.pods if workload else ()) if uid_of(pod) not in fenced)
         users = {claim: pod for pod in serving if is_serving(pod, holders.dead_nodes) for claim in claims_of(pod)}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()

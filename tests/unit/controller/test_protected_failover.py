@@ -233,6 +233,22 @@ def test_a_fence_that_skips_everything_on_a_node_that_is_back_reports_no_further
     assert not [each for each in world.events[before:] if each.code == "node"]
 
 
+def test_a_node_that_returns_during_its_fence_does_not_split_the_outage(world):
+    record = crash(world)
+    world.report_fence(record, phase=Phase.DELETE)
+    world.silent.clear()
+    world.join("n3")
+    world.pass_time(1)
+    world.kube.remove(POD, "db-1")
+    world.detach("db", "n3")
+    world.end_fence(record)
+    start_next_pod(world)
+    assert [each.code for each in world.events if each.code in ("workload_down", "workload_up")] == [
+        "workload_down",
+        "workload_up",
+    ]
+
+
 def test_a_deleted_node_that_answers_keeps_its_disk(world):
     world.kube.remove(NODE, "n3")
     world.pass_time()
