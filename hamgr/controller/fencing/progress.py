@@ -58,7 +58,7 @@ class FenceProgress:
         if self._has_spared_live_node(record):
             self._cluster_state.settle_fence(ended.node, record.id)
         elif ended.succeeded:
-            self._apply(ended, detached=Phase.DETACH in spec_of(record).phases)
+            self._apply(ended, detached=Phase.DETACH in spec_of(record).phases, serves_on=self._serves_on(record))
         else:
             for resource in ended.pods_of or ():
                 self._note_spared(resource)
@@ -71,10 +71,13 @@ class FenceProgress:
 
     def _has_spared_live_node(self, record: FenceRecord) -> bool:
         """Whether the fence has skipped all that the node runs, and the node is up. It then stays a member."""
-        node = record.target.node
-        has_skipped_all = record.fenced_whole_node and record.is_harmless and bool(record.skipped)
-        is_up = self._cluster_state.membership(node) in UP
-        return has_skipped_all and is_up and not list_unstopped(self._cluster_state.state(node))
+        has_taken_nothing = record.fenced_whole_node and record.is_harmless and self._serves_on(record)
+        return has_taken_nothing and not list_unstopped(self._cluster_state.state(record.target.node))
+
+    def _serves_on(self, record: FenceRecord) -> bool:
+        """Whether the fence has left a protected workload on a node that is up."""
+        is_up = self._cluster_state.membership(record.target.node) in UP
+        return is_up and bool(record.skipped) and not spec_of(record).proves_node_off
 
     def _tell_end(self, record: FenceRecord) -> None:
         there = running_on(self._cluster.cib(), record.target.node, int(self._cluster.time().timestamp()))
@@ -126,7 +129,7 @@ class FenceProgress:
             self._tell_end(last)
             self._apply(Ended(node, node, None, Outcome.SUCCEEDED), detached=True)
 
-    def _apply(self, ended: Ended, *, detached: bool) -> None:
+    def _apply(self, ended: Ended, *, detached: bool, serves_on: bool = False) -> None:
         node = ended.node
         if ended.pods_of is not None:
             resources = tuple(dict.fromkeys(name for pod in ended.pods_of for name in self._cluster.companions(pod)))
@@ -134,5 +137,6 @@ class FenceProgress:
             self._results.stopped(node, resources, detached=detached)
             return
         self._results.fenced(node)
-        self._note_down(node)
+        if not serves_on:  # or its workloads would count as down until its next sign of life
+            self._note_down(node)
         self._in_flight.give_up(node)

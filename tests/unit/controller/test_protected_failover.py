@@ -249,6 +249,18 @@ def test_a_node_that_returns_during_its_fence_does_not_split_the_outage(world):
     ]
 
 
+def test_a_skipped_workload_is_not_called_down_when_the_fence_of_its_returned_node_ends(world):
+    world.protect("other", "n3")
+    record = crash(world)
+    world.silent.clear()
+    world.join("n3")
+    world.pass_time(1)
+    heard_at, before = world.time - 0.1, len(world.events)
+    world.observations.is_outlived = lambda _node, down_since: down_since > heard_at
+    world.end_fence(record, {"db": reason("disk-contested", why="two pods")})
+    assert DB not in [each.resource for each in world.events[before:] if each.code == "workload_down"]
+
+
 def test_a_deleted_node_that_answers_keeps_its_disk(world):
     world.kube.remove(NODE, "n3")
     world.pass_time()
