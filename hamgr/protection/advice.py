@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
-from hamgr.kube.takers import RECREATE, uses_rolling_update
+from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.workloads import find_parent
 from hamgr.protection.workloads import WORDS, Workload
 
@@ -37,8 +37,12 @@ def advise(workload: Workload) -> Iterator[Finding]:
 
 
 def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
-    if workload.kind is DEPLOYMENT and uses_rolling_update(workload.obj):
-        problem = "uses RollingUpdate on one disk, so an upgrade can hang, or run two servers on the same files"
+    # During a rollout this patch would restart the server with the new revision. `disk-contested` gives both choices.
+    if workload.kind is DEPLOYMENT and uses_rolling_update(workload.obj) and not is_rolling_out(workload.obj):
+        problem = (
+            "uses RollingUpdate on one disk, so an upgrade can run two servers on the same files, or hang and block "
+            "failovers"
+        )
         yield "rolling-update", problem, RECREATE
     template = workload.template or (workload.pods[0] if workload.pods else {})
     for container in listed_in(template.get("spec") or {}, "containers"):

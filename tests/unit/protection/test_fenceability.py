@@ -171,6 +171,12 @@ def test_each_advice_ends_with_its_patch(world):
     assert container["startupProbe"]["failureThreshold"] * container["startupProbe"]["periodSeconds"] == 90
 
 
+def test_recreate_is_not_advised_as_harmless_during_a_rollout(world):
+    del world.deployment["spec"]["strategy"]
+    world.deployment["status"] = {"availableReplicas": 1, "unavailableReplicas": 1}
+    assert list(advise(world.collect())) == []
+
+
 def test_references_are_read_as_kubectl_writes_them():
     assert parse_reference("statefulset.apps/db") == ("", STATEFUL_SET, "db")
     assert parse_reference("shop/persistentvolumeclaim/data") == ("shop", PVC, "data")
