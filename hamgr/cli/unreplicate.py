@@ -35,7 +35,10 @@ def _describe(planned: Unreplication, workload: Workload) -> str:
 
 def _summarize(planned: Unreplication, workload: Workload) -> Iterator[str]:
     if planned.keep:
-        yield f"Warning: name claim {planned.kept} in your manifest too. {planned.other} lacks later writes."
+        yield (
+            f"Warning: name claim {planned.kept} in your manifest too. {planned.other} lacks later writes. Do not "
+            "delete it before that, or the old manifest would create it again and start an empty database."
+        )
     advice = f"Delete claim {planned.other} when you no longer need it."
     if (marks := planned.marks.get(planned.other)) and marks.stray_writes:
         advice = f"Check claim {planned.other} before you delete it: it may have stray writes ({marks.stray_writes})."
