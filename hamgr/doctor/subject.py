@@ -24,6 +24,7 @@ from hamgr.kube.objects import (
     namespace_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
+from hamgr.kube.takers import has_started
 from hamgr.protection.fenceability import Fenceability
 from hamgr.protection.workloads import Placement, Workload
 
@@ -61,7 +62,14 @@ def describe_protected(
 ) -> Iterator[Subject]:
     placed = {each.id for placement in placements for each in placement.workloads}
     unplaced = (Placement((w,), "", frozenset(w.list_disks(judge.cache))) for w in workloads if w.id not in placed)
-    for placement in (*placements, *unplaced):
+    served = {(each.name, claim) for each in placements if any(map(has_started, each.pods)) for claim in each.claims}
+
+    def only_waits(placement: Placement) -> bool:
+        """A pod that waits for a disk which serves on another node has nothing to fail over."""
+        is_served = all((placement.name, claim) in served for claim in placement.claims)
+        return is_served and bool(placement.pods) and not any(map(has_run, placement.pods))
+
+    for placement in (*(each for each in placements if not only_waits(each)), *unplaced):
         pod, volumes = placement.describe_pods()[0], placement.find_volumes(judge.cache)
         for each in placement.workloads:
             yield Subject(each.id, pod, volumes, (each.kind, each.obj), workload=each, placement=placement)

@@ -18,7 +18,7 @@ WORKLOAD_TITLES = ("WORKLOAD", "READY", "NODE", "CAN FAIL OVER", "LAST FAILOVER"
 
 
 def summarize(workload: WorkloadStatus) -> str:
-    where = f" on {', '.join(workload.nodes)}" if workload.nodes else ""
+    where = f" on {', '.join(nodes)}" if (nodes := _list_hosts(workload)) else ""
     phase = f"; failover: {state.phase}" if (state := workload.failover) and state.phase != "ready" else ""
     return f"{workload.id}: {len(workload.ready)} of {workload.replicas} ready{where}{phase}"
 
@@ -44,7 +44,7 @@ def list_workload_rows(status: StatusDoc, zone: tzinfo | None = None) -> Iterato
         state, verdict = each.failover or FailoverStatus(), verdicts.judge_workload(each)
         answer = f"{verdict}: {state.phase}" if verdict.answer == MOVING and state.phase != "ready" else str(verdict)
         last = f"{day_and_time(state.last_at, zone)[:19]} from {state.last_from}" if state.last_at else "-"
-        yield [each.id, f"{len(each.ready)}/{each.replicas}", ",".join(each.nodes) or "-", answer, last]
+        yield [each.id, f"{len(each.ready)}/{each.replicas}", ",".join(_list_hosts(each)) or "-", answer, last]
 
 
 def tabulate(status: StatusDoc, zone: tzinfo | None) -> str:
@@ -75,3 +75,9 @@ def explain(status: StatusDoc, workload: WorkloadStatus, only: str) -> Iterator[
     if others := [each for each in verdicts.select_for_workload(workload) if each not in verdict.reasons]:
         yield "\nStatus reports:"
         yield from (f"  * {each.text}" for each in others)
+
+
+def _list_hosts(workload: WorkloadStatus) -> list[str]:
+    """Once all replicas are ready, a further pod that waits on another node is no second server."""
+    serving = {workload.pods.get(pod, "") for pod in workload.ready} - {""}
+    return sorted(serving) if serving and len(workload.ready) >= workload.replicas else workload.nodes

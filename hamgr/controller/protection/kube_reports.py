@@ -63,4 +63,4 @@ def select_latest(events: Iterable[Obj]) -> KubeReport:
     foreign = (each for each in events if "hamgr" not in str((each.get("source") or {}).get("component")))
     current = (each for each in foreign if each.get("reason") not in _OUTDATED)
     last = max(current, key=lambda each: (len(revision_of(each)), revision_of(each)), default={})
-    return KubeReport(str(last.get("reason", "")), str(last.get("message", "")), last.get("type") == "Warning")
+    return KubeReport(str(last.get("reason", "")), str(last.get("message", "")).strip(), last.get("type") == "Warning")

@@ -310,6 +310,15 @@ def test_a_set_with_a_replica_in_step_needs_no_other_node():
     assert world.start().settle().findings == ()
 
 
+def test_a_waiting_pod_is_not_reported_as_a_second_location():
+    world = CheckedWorld()
+    world.members[:] = ["n2"]
+    world.start().add_own_pod("db-2", "n2", {"phase": "Pending"})
+    status = world.settle()
+    assert [(each.code, each.node) for each in status.findings] == [("disk-contested", "n1")]
+    assert "1 of 1 ready on n1." in next(explain(status, *status.protected, ""))
+
+
 def test_the_doctor_names_a_closed_kubelet_port():
     world = CheckedWorld()
     world.closed.append("n1")
