@@ -14,7 +14,7 @@ from hamgr.kube.at_once import at_once
 from hamgr.kube.contest_text import explain_contest
 from hamgr.kube.errors import Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import POD, PVC, Kind, Obj, namespace_of
+from hamgr.kube.objects import LABEL_CLUSTER, POD, PVC, Kind, Obj, labels_of, namespace_of
 from hamgr.kube.takers import ClaimWriters
 from hamgr.kube.volumes import written_claims
 from hamgr.kube.workloads import WORKLOAD_KINDS
@@ -35,11 +35,15 @@ def check_handover(kube: Kube, record: FenceRecord, step: Step) -> Step:
 
 
 def _check_out_of_service(kube: Kube, record: FenceRecord) -> Advance | None:
-    """That taint makes Kubernetes free every disk of the node, also those of workloads that hamgr does not fence."""
+    """That taint makes Kubernetes free every disk of the node, also those of workloads that hamgr does not fence.
+
+    The disks of hamgr's own resources are left out: the scheduler decides which of their pods starts.
+    """
     node, known = record.target.node, record.target.protected
     others = (
         Protected(f"{namespace_of(pod)}/{claim}", namespace_of(pod), (claim,), ())
         for pod in pods.on_node(kube, node)
+        if LABEL_CLUSTER not in labels_of(pod)
         for claim in written_claims(pod)
         if not any((namespace_of(pod), claim) in each.disks for each in known)
     )

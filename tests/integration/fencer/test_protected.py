@@ -16,7 +16,7 @@ from hamgr.fencer.unfence import isolate_new_node
 from hamgr.kube.errors import Forbidden, Unavailable
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.nodes import FENCED, OUT_OF_SERVICE, has_taint
-from hamgr.kube.objects import CSI_NODE, NODE, POD, PVC, VOLUME_ATTACHMENT
+from hamgr.kube.objects import CSI_NODE, LABEL_CLUSTER, NODE, POD, PVC, VOLUME_ATTACHMENT
 from hamgr.kube.volumes import NODE_ID, Volume
 
 DATA, LOGS = (Protected(claim, "default", (claim,), ("owner",), ("n2",)) for claim in ("data", "logs"))
@@ -281,6 +281,17 @@ def test_out_of_service_is_withheld_for_the_disk_of_an_unprotected_workload_too(
         world.kube.delete(path, uid=world.kube.get(path)["metadata"]["uid"], grace=0)
     assert (fence(world, level="manual").skipped, world.attachments()) == ({}, [])
     assert has_taint(world.get_node("n1"), OUT_OF_SERVICE) is not is_contested
+
+
+def test_a_resource_and_its_parked_pod_do_not_withhold_out_of_service(world):
+    world.set_node("n1", ready="Unknown")
+    world.disk(Volume("pv-3", DRIVER, "disk-3"), "other")
+    add_waiting_pod(world, "parked", "other")
+    spec = world.kube.get(POD.path("parked", "default"))["spec"] | {"nodeName": "n1"}
+    metadata = {"name": "active", "labels": {LABEL_CLUSTER: "t"}}
+    world.kube.post(POD.collection("default"), {"metadata": metadata, "spec": spec})
+    fence(world, level="manual")
+    assert has_taint(world.get_node("n1"), OUT_OF_SERVICE)
 
 
 def test_a_pending_claim_that_names_a_foreign_volume_gets_no_disk_detached(world):
