@@ -156,10 +156,10 @@ class Failovers:
         wanted = failover.claims.intersection(
             workload.list_disks(self._catalog.cache) if workload and is_wanted else ()
         )
-        fenced = list_fenced_pods(taking)
+        fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
         if failover.is_down:  # though its node is back, a running fence may still delete the pod
-            fenced |= {pod.uid for each in taking if each.outcome is Outcome.PENDING for pod in each.pods}
-        serving = (pod for pod in (workload.pods if workload else ()) if uid_of(pod) not in fenced)
+            fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
+        serving = (pod for pod in pods if uid_of(pod) not in fenced)
         users = {claim: pod for pod in serving if is_serving(pod, holders.dead_nodes) for claim in claims_of(pod)}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
         if workload is not None and failover.is_down and not was_down:
@@ -208,6 +208,17 @@ def _report_contest(failover: Failover) -> Finding | None:
     if failover.is_down and failover.step.phase is Phase.WAITING and isinstance(target, Protected) and target.contested:
         return report_contest(failover.workload, node, target.contested)
     return None
+
+
+def _may_delete(record: FenceRecord, failover: Failover, pod: Obj) -> bool:
+    """Return whether a running fence has listed the pod, or has yet to list the pods of its workload and node."""
+    if record.outcome is not Outcome.PENDING:
+        return False
+    if record.discovered:
+        return any(each.uid == uid_of(pod) for each in record.pods)
+    return record.target.node == node_of(pod) and any(
+        each.name == failover.workload for each in record.target.protected
+    )
 
 
 def _has_released(record: FenceRecord, claims: Collection[str]) -> bool:

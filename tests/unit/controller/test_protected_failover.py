@@ -233,9 +233,11 @@ def test_a_fence_that_skips_everything_on_a_node_that_is_back_reports_no_further
     assert not [each for each in world.events[before:] if each.code == "node"]
 
 
-def test_a_node_that_returns_during_its_fence_does_not_split_the_outage(world):
+@pytest.mark.parametrize("has_listed_pods", [False, True])
+def test_a_node_that_returns_during_its_fence_does_not_split_the_outage(world, has_listed_pods):
     record = crash(world)
-    world.report_fence(record, phase=Phase.DELETE)
+    if has_listed_pods:
+        world.report_fence(record, phase=Phase.DELETE)
     world.silent.clear()
     world.join("n3")
     world.pass_time(1)
