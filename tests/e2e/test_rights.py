@@ -120,7 +120,9 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
     for_refusals = {Right("", "admissionregistration.k8s.io", resource, verb) for resource, verb in admission}
     scales = {Right("default", "apps", f"{plural}/scale", "patch") for plural in ("deployments", "statefulsets")}
     for_sets = {*scales, Right("default", "", "services", "patch")}  # test_set_guard.py uses them
-    assert granted() - set().union(*map(used, asked)) <= {*for_refusals, *for_sets, for_nodes_without_hamgrd}
+    for_protected = Right("default", "networking.k8s.io", "networkpolicies", "list")
+    unused = granted() - set().union(*map(used, asked))
+    assert unused <= {*for_refusals, *for_sets, for_protected, for_nodes_without_hamgrd}
 
 
 def assert_that_kubernetes_was_told(live) -> None:

@@ -163,6 +163,10 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [list]
+  # Whether a policy keeps hamgrd from connecting to a protected pod.
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
   # Workloads that are scaled to 0 and provide the pod template.
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
