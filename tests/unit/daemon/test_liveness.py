@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import http.client
 import socket
+import threading
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 from fixtures.ports import free_port
@@ -50,7 +53,7 @@ def asked():
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
-    ask.state, ask.registry = state, registry
+    ask.state, ask.registry, ask.address = state, registry, ("127.0.0.1", port)
     yield ask
     stop()
 
@@ -105,3 +108,42 @@ def test_who_connects_and_says_nothing_is_sent_away(monkeypatch):
             assert silent.recv(1) == b""
     finally:
         stop()
+
+
+def test_idle_connections_take_few_threads_and_keep_no_probe_out(asked):
+    before = threading.active_count()
+    with ExitStack() as stack:
+        kubelet = stack.enter_context(socket.create_connection(asked.address, 5, ("127.0.0.2", 0)))
+        for _ in range(100):
+            stack.enter_context(socket.create_connection(asked.address, 5))
+        assert asked("/healthz")[0] == 200
+        assert threading.active_count() - before < 30
+        kubelet.sendall(b"GET /healthz HTTP/1.1\r\n\r\n")
+        assert kubelet.recv(100).startswith(b"HTTP/1.0 200")
+
+
+def test_a_request_with_huge_headers_is_dropped(asked):
+    connection = http.client.HTTPConnection(*asked.address, timeout=5)
+    connection.request("GET", "/healthz", headers={"Cookie": "a" * 33_000})
+    with pytest.raises(ConnectionError):
+        connection.getresponse()
+
+
+def test_a_fifth_scrape_at_once_is_refused_and_probes_are_still_answered(asked):
+    all_scraping, may_end = threading.Barrier(5), threading.Event()
+
+    class Slow:
+        def collect(self):
+            all_scraping.wait(5)
+            may_end.wait(5)
+            return []
+
+    asked.registry.register(slow := Slow())
+    with ThreadPoolExecutor(4) as pool:
+        scrapes = pool.map(asked, ["/metrics"] * 4)
+        all_scraping.wait(5)
+        assert (asked("/metrics")[0], asked("/healthz")[0]) == (503, 200)
+        may_end.set()
+        assert [status for status, _ in scrapes] == [200] * 4
+    asked.registry.unregister(slow)
+    assert asked("/metrics")[0] == 200
