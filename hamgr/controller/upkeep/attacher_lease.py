@@ -14,7 +14,7 @@ from hamgr.kube.attachers import NAMESPACE, is_attacher, read_option
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LEASE, POD, VOLUME_ATTACHMENT, Obj, name_of, revision_of
+from hamgr.kube.objects import LEASE, NODE, POD, VOLUME_ATTACHMENT, Obj, labels_of, listed_in, name_of, revision_of
 from hamgr.kube.pods import node_of
 from hamgr.kube.rights import list_granted_names
 from hamgr.kube.volumes import attachment_of
@@ -33,19 +33,19 @@ class AttacherLease(Chore):
         self._kube, self._cache, self._clock = kube, cache, clock
         self._names: list[str] = []
         self._names_due_at = -inf
-        self._seen: dict[str, tuple[str, float, object]] = {}  # by Lease: its resourceVersion, since when, its holder
+        self._seen: dict[str, tuple[str, float, str]] = {}  # by Lease: its resourceVersion, since when, its holder
         self._release_at: dict[str, float] = {}  # by lost node: when its holder will have missed a renewal
-        self._lost: frozenset[str] = frozenset()
+        self._lost: dict[str, float] = {}  # by node: since when
         self._attachers: dict[str, Obj] = {}  # those on lost nodes by name, also once their pods are deleted
 
     def note_lost(self, nodes: Iterable[str]) -> None:
         """nodes: as for `AttacherReplacement.note_lost`. From the control thread, before that deletes a pod."""
-        if (lost := frozenset(nodes)) != self._lost:
+        if (lost := frozenset(nodes)) != self._lost.keys():
             pods = (*self._attachers.values(), *filter(is_attacher, self._cache.list(POD, NAMESPACE)))
-            self._attachers, self._lost = {name_of(pod): pod for pod in pods if node_of(pod) in lost}, lost
-            renewals = {holder: at for _, at, holder in self._seen.copy().values()}
-            holders = (pod for pod in self._attachers.values() if _identify(pod) in renewals)
-            self._release_at = {node_of(pod): renewals[_identify(pod)] + _read_patience_s(pod) for pod in holders}
+            self._lost = {node: self._lost.get(node, self._clock()) for node in lost}
+            self._attachers = {name_of(pod): pod for pod in pods if node_of(pod) in lost}
+            holders = ((self._find_lost_holder(holder, at), at) for _, at, holder in self._seen.copy().values())
+            self._release_at = {node_of(pod): at + _read_patience_s(pod) for pod, at in holders if pod}
             self.wake()
 
     def is_release_ahead(self, node: str) -> bool:
@@ -69,16 +69,28 @@ class AttacherLease(Chore):
                 self._watch(self._kube.get(LEASE.path(name, NAMESPACE)), may_release=is_waiting and is_settled)
 
     def _watch(self, lease: Obj, *, may_release: bool) -> None:
-        name, holder = name_of(lease), (lease.get("spec") or {}).get("holderIdentity")
+        name, holder = name_of(lease), (lease.get("spec") or {}).get("holderIdentity") or ""
         if self._seen.get(name, ("",))[0] != revision_of(lease):
             self._seen[name] = revision_of(lease), self._clock(), holder
-        pod = next((each for each in self._attachers.values() if _identify(each) == holder), None)
-        if pod is None or not may_release:
+        if not may_release or (pod := self._find_lost_holder(holder, self._seen[name][1])) is None:
             return
         if self._clock() - self._seen[name][1] >= _read_patience_s(pod):
             self._kube.put(LEASE.path(name, NAMESPACE), lease | {"spec": lease["spec"] | {"holderIdentity": ""}})
-            text = f"released Lease {NAMESPACE}/{name}: its holder {holder} was on {node_of(pod)}, and missed a renewal"
+            text = f"released Lease {NAMESPACE}/{name}: {node_of(pod)} is lost, and holder {holder} missed a renewal"
             self.news.append(("attacher_lease_released", text))
+
+    def _find_lost_holder(self, holder: str, renewed_at: float) -> Obj | None:
+        """Return the attacher on a lost node that holds a Lease under this name.
+
+        With hostNetwork that is the machine's host name, which its Node may not show. So a name that fits no attacher
+        is taken for that of a lost one with hostNetwork, unless it has renewed the Lease since the loss.
+        """
+        lost = list(self._attachers.values())
+        for pod in (*lost, *filter(is_attacher, self._cache.list(POD, NAMESPACE))):
+            if holder.lower() in _list_identities(pod, self._cache):
+                return pod if pod in lost else None
+        silent = (pod for pod in lost if renewed_at <= self._lost.get(node_of(pod), -inf) + _MARGIN_S)
+        return next((pod for pod in silent if holder and pod["spec"].get("hostNetwork")), None)
 
     def _report_wait(self) -> Iterator[Finding]:
         remedy = "" if self._names else ". The chart's value `attacherLease` shortens this wait"
@@ -95,7 +107,13 @@ def _read_patience_s(pod: Obj) -> float:
     return parse_ms(read_option(pod, "leader-election-retry-period"), _DEFAULT_RETRY_MS) / 1000 + _MARGIN_S
 
 
-def _identify(pod: Obj) -> str:
-    """Return the pod's name in a leader election: its host name, as the CSI sidecars sanitize it."""
-    host = node_of(pod) if pod["spec"].get("hostNetwork") else pod["spec"].get("hostname") or name_of(pod)
-    return re.sub(r"[^a-zA-Z0-9-]", "-", host)
+def _list_identities(pod: Obj, cache: Cache) -> set[str]:
+    """Return the names that the pod may have in a leader election: its host name, as the CSI sidecars sanitize it."""
+    hosts = {pod["spec"].get("hostname") or name_of(pod)}
+    if pod["spec"].get("hostNetwork"):
+        node = cache.get(NODE, node_of(pod)) or {"metadata": {}}
+        addresses = listed_in(node.get("status") or {}, "addresses")
+        hosts = {node_of(pod), labels_of(node).get("kubernetes.io/hostname", node_of(pod))}
+        hosts |= {each["address"] for each in addresses if each.get("type") in ("Hostname", "InternalDNS")}
+        hosts |= {host.partition(".")[0] for host in hosts}
+    return {re.sub(r"[^a-z0-9-]", "-", host.lower()) for host in hosts}

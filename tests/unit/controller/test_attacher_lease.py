@@ -5,7 +5,7 @@ from fixtures.checked_world import CheckedWorld
 from fixtures.protected_world import make_volume
 
 from hamgr.controller.upkeep.attacher_lease import AttacherLease
-from hamgr.kube.objects import LEASE, VOLUME_ATTACHMENT
+from hamgr.kube.objects import LEASE, NODE, VOLUME_ATTACHMENT
 
 PATH = LEASE.path("attacher", "kube-system")
 DELETING = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
@@ -14,14 +14,17 @@ DELETING = {"deletionTimestamp": "2027-01-01T00:00:00Z"}
 class Cluster(CheckedWorld):
     """The attacher csi-1 holds the Lease on n1, which is lost, and whose disk waits for its detach."""
 
-    def __init__(self, *arguments, granted=("attacher",)):
+    def __init__(self, *arguments, granted=("attacher",), holder="csi-1", **spec):
         super().__init__()
         container = {"name": "csi-attacher", "image": "csi", "args": list(arguments)}
-        self.add_pod("csi-1", "n1", {"containers": [container]}, namespace="kube-system")
+        for number in (1, 2):
+            self.add_pod(f"csi-{number}", f"n{number}", {"containers": [container], **spec}, namespace="kube-system")
+            addresses = [{"type": "Hostname", "address": f"host{number}.example.com"}]
+            self.cache.change(NODE, f"n{number}", status={"addresses": addresses})
         self.cache.change(VOLUME_ATTACHMENT, make_volume("db").attachment_name("n1"), metadata=DELETING)
         rules = [{"verbs": ["get", "update"], "resources": ["leases"], "resourceNames": list(granted)}]
         self.kube.answers["selfsubjectrulesreviews"] = {"status": {"resourceRules": rules}}
-        self.renew("csi-1")
+        self.renew(holder)
         self.chore = AttacherLease(self.kube, self.cache, lambda: self.time)
         self.chore.note_lost(["n1"])
         self.chore.run_once()
@@ -41,6 +44,26 @@ def test_the_lease_is_released_after_one_missed_renewal_and_only_from_that_state
     assert cluster.list_releases(5.9) == []
     (release,) = cluster.list_releases(0.1)
     assert (release["spec"], release["metadata"]["resourceVersion"]) == ({"holderIdentity": ""}, "100.0")
+
+
+@pytest.mark.parametrize(
+    ("holder", "is_released"),
+    [("n1", True), ("host1-example-com", True), ("VM-0-5-tencentos", True), ("Host2", False), ("", False)],
+)
+def test_an_attacher_on_the_hosts_network_holds_the_lease_under_the_host_name(holder, is_released):
+    assert bool(Cluster(holder=holder, hostNetwork=True).list_releases(6)) == is_released
+
+
+@pytest.mark.parametrize(("holder", "is_released"), [("host1", True), ("VM-0-5-tencentos", False)])
+def test_after_a_renewal_since_the_loss_only_a_host_name_of_the_lost_node_loses_the_lease(holder, is_released):
+    cluster = Cluster(holder=holder, hostNetwork=True)
+    cluster.time += 3
+    cluster.renew(holder)
+    assert (cluster.list_releases(0), bool(cluster.list_releases(60))) == ([], is_released)
+
+
+def test_an_unknown_holder_is_not_taken_for_an_attacher_on_the_pod_network():
+    assert Cluster(holder="elsewhere").list_releases(60) == []
 
 
 def test_a_longer_retry_period_is_waited_for():
