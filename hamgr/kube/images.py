@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.kube.objects import Obj, name_of, namespace_of, uid_of
+from hamgr.kube.objects import Obj, listed_in, name_of, namespace_of, uid_of
 from hamgr.kube.pods import has_ended, node_of
 
 LABEL_PULLS_FOR = "hamgr.io/pulls-for"
@@ -20,6 +20,12 @@ LABEL_PULLS_FOR = "hamgr.io/pulls-for"
 
 _CONTAINER = "pull"
 _OF_THE_POD = ("imagePullSecrets", "serviceAccountName", "securityContext", "tolerations", "runtimeClassName")
+# These ask Istio, Linkerd and EKS to add no sidecar or token, for which config/protect-only.yaml would refuse the pod.
+_OPT_OUTS = {
+    "sidecar.istio.io/inject": "false",
+    "linkerd.io/inject": "disabled",
+    "eks.amazonaws.com/skip-containers": _CONTAINER,
+}
 _LITTLE = {"cpu": "10m", "memory": "32Mi"}  # a quota admits no pod that names none
 _AFTER_THE_PULL = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
 _NO_PULL = (
@@ -101,7 +107,7 @@ def puller(pull: Pull, pod: Mapping[str, Any], cluster: str, *, small: bool = Tr
         "imagePullPolicy": pull.policy,
         "command": ["true"],
         "resources": {"requests": _LITTLE, "limits": _LITTLE} if small else container.get("resources") or {},
-        **{key: container[key] for key in ("securityContext",) if key in container},
+        **{key: _drop_privileges(container[key]) for key in ("securityContext",) if key in container},
     }
     return {
         "apiVersion": "v1",
@@ -110,6 +116,7 @@ def puller(pull: Pull, pod: Mapping[str, Any], cluster: str, *, small: bool = Tr
             "name": pull.pod_name(cluster),
             "namespace": pull.namespace,
             "labels": {LABEL_PULLS_FOR: cluster},
+            "annotations": dict(_OPT_OUTS),
             "ownerReferences": [owner],
         },
         "spec": {
@@ -121,6 +128,27 @@ def puller(pull: Pull, pod: Mapping[str, Any], cluster: str, *, small: bool = Tr
             "containers": [own],
         },
     }
+
+
+def _drop_privileges(context: Mapping[str, Any]) -> Obj:
+    kept = {key: value for key, value in context.items() if key != "capabilities"}
+    if kept.get("privileged"):
+        kept["privileged"] = False
+    if dropped := (context.get("capabilities") or {}).get("drop"):
+        kept["capabilities"] = {"drop": dropped}
+    return kept
+
+
+def drop_inherited_pull_secrets(pod: Obj) -> Obj:
+    """Return the pod without pull Secrets that it got from its ServiceAccount: a new pod gets the current ones.
+
+    pod: with its managedFields, in which a field that admission has added belongs to no manager.
+    """
+    specs = [(each.get("fieldsV1") or {}).get("f:spec") or {} for each in listed_in(pod["metadata"], "managedFields")]
+    sent = {field for spec in specs for field in spec}
+    if "f:containers" not in sent or "f:imagePullSecrets" in sent:
+        return pod
+    return pod | {"spec": {key: value for key, value in pod["spec"].items() if key != "imagePullSecrets"}}
 
 
 def has_pulled(pod: Mapping[str, Any]) -> bool:

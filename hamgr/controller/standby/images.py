@@ -19,11 +19,12 @@ import structlog
 
 from hamgr.api.status import Finding
 from hamgr.kube.cache import Cache
-from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, Unavailable
+from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.images import (
     LABEL_PULLS_FOR,
     Pull,
+    drop_inherited_pull_secrets,
     has_pulled,
     is_final_error,
     is_listed,
@@ -32,7 +33,7 @@ from hamgr.kube.images import (
     why_not_pulled,
 )
 from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, Obj, instance_of, is_terminating, listed_in, name_of, namespace_of, uid_of
 from hamgr.kube.pods import delete_gracefully, has_ended, node_of
 
 _LOOK_S = 3.0
@@ -182,11 +183,36 @@ class Images:
             self._tell(pull, standby, "")
             return
         log.info("pulling", image=pull.image, node=pull.node)
-        try:
-            kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster))
-        except Forbidden:  # a LimitRange may have a minimum
-            kube.post(POD.collection(pull.namespace), puller(pull, standby, self._cluster, small=False))
+        self._create_puller(kube, pull, standby)
         self._later(pull, _AGAIN_S)  # should somebody delete it
+
+    def _create_puller(self, kube: Kube, pull: Pull, standby: Obj, name_suffix: str = "") -> Obj:
+        """A pod that waits on the pull's node keeps its pull Secrets. One on another node would be replaced."""
+        if standby["spec"].get("imagePullSecrets") and node_of(standby) != pull.node:
+            with suppress(NotFound):  # the cache keeps no managedFields
+                whole = kube.get(POD.path(name_of(standby), pull.namespace))
+                standby = drop_inherited_pull_secrets(standby | {"metadata": whole["metadata"]})
+
+        def create(*, small: bool) -> Obj:
+            pod = puller(pull, standby, self._cluster, small=small)
+            pod["metadata"]["name"] += name_suffix
+            return kube.post(POD.collection(pull.namespace), pod)
+
+        try:
+            return create(small=True)
+        except Forbidden:  # a LimitRange may have a minimum
+            return create(small=False)
+
+    def _has_outdated_secrets(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj) -> bool:
+        """Return whether a new pod would get other pull Secrets than this one, by a dry run once a minute."""
+        if self._clock() < self._due_at.get(pull, -inf):
+            return False
+        self._later(pull, _AGAIN_S)
+        try:
+            fresh = self._create_puller(kube.rehearse(), pull, standby, name_suffix="-next")
+        except KubeError:  # the kubelet's error remains the result
+            return False
+        return listed_in(fresh["spec"], "imagePullSecrets") != listed_in(pod["spec"], "imagePullSecrets")
 
     def _follow(self, kube: Kube, pull: Pull, standby: Obj, pod: Obj, *, is_there: bool) -> None:
         """A pod whose pull has failed stays: its kubelet tries again, and its events are there to be read."""
@@ -206,6 +232,9 @@ class Images:
             self._tell(pull, standby, f"pod {name_of(pod)} has not pulled it within {_SLOW_S:g} s")
         if has_ended(pod):
             self._later(pull, _AGAIN_S)
+            delete_gracefully(kube, pod)
+        elif why and self._has_outdated_secrets(kube, pull, standby, pod):
+            self._later(pull, 0.0)
             delete_gracefully(kube, pod)
 
     def _later(self, pull: Pull, in_s: float) -> None:

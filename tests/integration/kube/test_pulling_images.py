@@ -158,3 +158,19 @@ def test_a_quota_is_told(leader: Leader, monkeypatch: pytest.MonkeyPatch) -> Non
     monkeypatch.setattr(leader.kube, "post", refuse)
     leader.look("a")
     assert leader.told().endswith("exceeded quota")
+
+
+def test_a_pull_that_fails_gets_a_new_pod_once_the_pull_secrets_have_changed(leader: Leader) -> None:
+    spec = {"nodeName": "n2", "containers": [{"name": "c", "image": "mariadb:10.11"}]}
+    leader.kube.post(
+        PODS,
+        {
+            "metadata": {"name": "c-n2", "labels": {"hamgr.io/resource": "c"}},
+            "spec": spec | {"imagePullSecrets": [{"name": "new"}]},
+        },
+    )
+    (pod,) = leader.look("a")
+    leader.report(pod, BACK_OFF)
+    assert list(map(uid_of, leader.look("a", after_s=61))) == [uid_of(pod)]
+    assert leader.look("c", after_s=61) == []
+    assert [each["spec"]["imagePullSecrets"] for each in leader.look("c")] == [[{"name": "new"}]]

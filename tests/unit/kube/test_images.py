@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from hamgr.kube.images import Pull, is_listed, puller, pulls_for
+from hamgr.kube.images import Pull, drop_inherited_pull_secrets, is_listed, puller, pulls_for
 
 NAMES = [
     ["hub.example/library/mariadb@sha256:aa", "hub.example/library/mariadb:10.11"],
@@ -59,3 +59,19 @@ def test_the_pod_that_pulls_has_the_credentials_and_nothing_of_the_application()
     assert made["metadata"]["labels"] == {"hamgr.io/pulls-for": "c"}, "no Service selects it, and no audit finds it"
     assert "volumes" not in made["spec"]
     assert "env" not in container
+
+
+def test_a_pull_gets_no_privileges_of_its_workload() -> None:
+    context = {"privileged": True, "capabilities": {"add": ["IPC_LOCK"], "drop": ["ALL"]}}
+    spec = {"containers": [{"image": "db:1", "securityContext": context}]}
+    made = puller(Pull("n2", "shop", "db:1"), {"metadata": {"name": "db", "uid": "u"}, "spec": spec}, "c")
+    assert made["spec"]["containers"][0]["securityContext"] == {"privileged": False, "capabilities": {"drop": ["ALL"]}}
+
+
+@pytest.mark.parametrize(
+    ("sent", "is_kept"), [(["f:containers"], False), (["f:containers", "f:imagePullSecrets"], True), ([], True)]
+)
+def test_pull_secrets_are_dropped_only_if_the_pod_was_created_without_them(sent: list[str], is_kept: bool) -> None:
+    managers = [{"fieldsV1": {"f:spec": {field: {} for field in sent}}}, {"fieldsV1": {"f:status": {}}}]
+    pod = {"metadata": {"managedFields": managers}, "spec": {"imagePullSecrets": [{"name": "old"}]}}
+    assert ("imagePullSecrets" in drop_inherited_pull_secrets(pod)["spec"]) == is_kept
