@@ -37,7 +37,7 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import has_ended, is_ready
 from hamgr.kube.replica_exposure import ANNOTATION_ANY_ROLE
-from hamgr.kube.services import selects
+from hamgr.kube.services import is_headless, selects
 from hamgr.kube.volumes import SELECTED_NODE
 from hamgr.planner.node_set import WATCHED_ONLY
 from hamgr.protection.workloads import LABEL_PROTECT, format_id
@@ -95,7 +95,7 @@ class Replication:
         return Pairing.plan(workload, ADOPTED if is_adopted else PROTECTED if is_protected else PLAIN, file)
 
     def _add_set(self) -> ClusterText:
-        plain = [each for each in self._services if each["spec"].get("clusterIP") != "None"]
+        plain = [each for each in self._services if not is_headless(each)]
         names = list(map(name_of, plain or self._services))
         text = self.pairing.add_set(self._without.text, self.before.file, self._workload, names)
         return self._leader.check_file(text, f"the cluster file with {self.pairing.clone}")

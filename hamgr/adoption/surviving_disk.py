@@ -3,17 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
 from hamgr.adoption.pairing import Pairing
 from hamgr.adoption.workload import AdoptionError, Workload
+from hamgr.executor.sets import read_primary as read_primary
 from hamgr.kube.claim_marks import STALE, Marks
-
-
-def read_primary(record: Mapping[str, Any] | None) -> int | None:
-    """Return the instance whose disk has every acknowledged write, by the set's record."""
-    number = (record or {}).get("master")
-    return number if isinstance(number, int) else None
 
 
 def find_last_primary(recorded: int | None, marked_claim: str, *, is_in_history: bool) -> int | None:

@@ -32,6 +32,7 @@ from hamgr.executor.replicas import ReplicaStatus
 from hamgr.executor.sets import DAMAGED, has_stopped_following, is_in_step, is_kept_out
 from hamgr.kube.claim_marks import clear_marks, mark_stale
 from hamgr.kube.objects import BUDGET, SECRET, Obj, labels_of
+from hamgr.kube.services import is_headless
 from hamgr.kube.volumes import claims_of
 from hamgr.kube.workloads import is_adopted
 from hamgr.protection.workloads import PROTECTED as PROTECT_LABELS
@@ -74,7 +75,7 @@ class Unreplication:
         self.damaged_tables = ""
         self._adoption = None
         if pairing.mode == ADOPTED:
-            services = [each for each in workload.find_services(kube) if not _is_headless(each)]
+            services = [each for each in workload.find_services(kube) if not is_headless(each)]
             self._adoption = Adoption(leader, self._single, self.after, services, login=pairing.login)
 
     def check(self) -> None:
@@ -163,7 +164,7 @@ class Unreplication:
             yield Phase(title, [*restore_services(workload, self._services), *self._start_plain()])
         else:
             disk = [Change(workload.make_own_patch(self._disk, is_strategic=True))] if self._disk else []
-            yield Phase(title, [*restore_services(workload, filter(_is_headless, self._services)), *disk])
+            yield Phase(title, [*restore_services(workload, filter(is_headless, self._services)), *disk])
             yield from self._adoption.list_phases()
         yield Phase("", list(self._clean_up()))
 
@@ -225,7 +226,3 @@ class Unreplication:
         return AdoptionError(
             f"cannot unreplicate {self._workload}: {why}, so its disk may lack writes. Bring it back{choice}"
         )
-
-
-def _is_headless(service: Obj) -> bool:
-    return bool(service["spec"].get("clusterIP") == "None")

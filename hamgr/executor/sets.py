@@ -58,6 +58,7 @@ __all__ = [
     "attributes_of",
     "is_in_step",
     "promotion_score",
+    "read_primary",
     "scores_of_promoted",
     "without_attributes",
 ]
@@ -273,3 +274,9 @@ def attributes_of(instance: str) -> tuple[str, ...]:
 def without_attributes(state: NodeState, instance: str) -> NodeState:
     """A node's state without those."""
     return set_attributes(state, dict.fromkeys(attributes_of(instance)))
+
+
+def read_primary(record: Mapping[str, Any] | None) -> int | None:
+    """Return the instance whose disk has every acknowledged write, by the set's record."""
+    number = (record or {}).get("master")
+    return number if isinstance(number, int) else None

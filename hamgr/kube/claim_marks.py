@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from hamgr.kube.admission import find_policy
 from hamgr.kube.errors import KubeError
 from hamgr.kube.objects import Obj, annotations_of, labels_of, name_of
 
@@ -110,4 +111,4 @@ def choose_disk(claims: Iterable[Obj], kept_claim: str) -> list[tuple[str, Obj]]
 
 def is_guard_refusal(error: KubeError) -> bool:
     """Return whether one of the policies in config/admission-sets.yaml has refused the request."""
-    return f"ValidatingAdmissionPolicy '{POLICY_PREFIX}" in error.message
+    return find_policy(error).startswith(POLICY_PREFIX)

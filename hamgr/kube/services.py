@@ -116,6 +116,10 @@ def format_address(service: Mapping[str, Any]) -> str:
     return f"[{host}]{ports}" if ":" in host else host + ports
 
 
+def is_headless(service: Obj) -> bool:
+    return bool(service["spec"].get("clusterIP") == "None")
+
+
 def selects(service: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     """Whether the Service's selector matches these labels; one without a selector matches nothing."""
     selector = (service.get("spec") or {}).get("selector") or {}

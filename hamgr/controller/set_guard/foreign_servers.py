@@ -8,9 +8,7 @@ from hamgr.kube.claim_marks import Marks
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
-    DEPLOYMENT,
     LABEL_CLUSTER,
-    STATEFUL_SET,
     Obj,
     controller_of,
     is_terminating,
@@ -20,9 +18,9 @@ from hamgr.kube.objects import (
 )
 from hamgr.kube.pods import delete_gracefully
 from hamgr.kube.volumes import before_scaling, claims_of_set, written_claims
-from hamgr.kube.workloads import find_parent, has_gate
+from hamgr.kube.workloads import WORKLOAD_KINDS, find_parent, has_gate
 
-_KINDS = {"deployment": DEPLOYMENT, "statefulset": STATEFUL_SET}
+_KINDS = {kind.name.lower(): kind for kind in WORKLOAD_KINDS}
 
 
 def is_foreign_writer(pod: Obj, claim: str) -> bool:

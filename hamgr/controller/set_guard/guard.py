@@ -20,6 +20,7 @@ from hamgr.controller.set_guard.foreign_servers import (
 )
 from hamgr.controller.set_guard.marking import ReplicatedSet, compute_marks, has_begun
 from hamgr.controller.set_guard.self_test import find_missing_guards
+from hamgr.executor.sets import read_primary
 from hamgr.kube.cache import Cache
 from hamgr.kube.claim_marks import (
     ANNOTATION_EXPOSED,
@@ -156,8 +157,8 @@ class SetGuard(Chore):
                 for name, patch in choose_disk(claims, kept):
                     self._kube.patch_merge(PVC.path(name, namespace), patch)
                 return
+        known = (*self._cache.list(POD, namespace), *self._cache.list_departed(POD))
         for name in guarded:
-            known = (*self._cache.list(POD, namespace), *self._cache.list_departed(POD))
             for pod in (pod for pod in known if namespace_of(pod) == namespace and is_foreign_writer(pod, name)):
                 current = self._cache.get(POD, name_of(pod), namespace)
                 if current is not None and uid_of(current) == uid_of(pod) and not has_ended(pod):
@@ -182,7 +183,7 @@ class SetGuard(Chore):
         marks = {name_of(claim): read_marks(claim) for claim in claims}
         if one is None or not (is_listed or any(its.copy == MEMBER for its in marks.values())):
             return marks
-        primary = number if isinstance(number := self._read_record(one.id).get("master"), int) else None
+        primary = read_primary(self._read_record(one.id))
         may_add, services = is_listed and has_begun(one, pods, primary), self._cache.list(SERVICE, one.namespace)
         for name, old in marks.items():
             if old.copy == MEMBER or (may_add and not old.copy):
