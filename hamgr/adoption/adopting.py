@@ -68,7 +68,7 @@ class Adoption:
         self._labels_parked_pods = False
 
     @classmethod
-    def read(cls, leader: Leader, handover: Handover, agent: str) -> Adoption:
+    def read(cls, leader: Leader, handover: Handover, agent: str, login: Mapping[str, str] | None = None) -> Adoption:
         workload, before = handover.workload, leader.read_file()
         is_new = find_application(before.file, workload) is None
         if is_new and (obstacles := list(handover.find_obstacles())):
@@ -79,7 +79,8 @@ class Adoption:
         handover.require_current_data()
         if why := is_new and explain_pair(handover, leader, before.file):
             raise AdoptionError(f"cannot adopt {workload}: {why}")
-        return cls(leader, handover, before, workload.find_services(handover.kube), agent=agent, running_as=running_as)
+        services = workload.find_services(handover.kube)
+        return cls(leader, handover, before, services, agent=agent, running_as=running_as, login=login)
 
     def diagnose(self) -> Diagnosis:
         """Return the doctor's findings about this workload."""

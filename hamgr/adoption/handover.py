@@ -52,7 +52,13 @@ from hamgr.store.errors import StoreUnavailable
 _REPLICA_SET = Kind("ReplicaSet", "/apis/apps/v1", "replicasets")
 _RESERVED_CLAIMS = "hamgr-claims"
 _POLL_S = 0.3
-_UNDO_S = 600.0
+UNDO_S = 600.0
+
+
+def require_none_missing(rights: list[Right]) -> None:
+    if rights:
+        text = f"your Kubernetes user may not {some_of(list(map(str, rights)))}: use another $KUBECONFIG"
+        raise Forbidden(403, "Forbidden", text)
 
 
 @dataclass(frozen=True)
@@ -112,6 +118,10 @@ class Handover:
         rights += [Right(verb, resource, "", namespace) for verb, resource in core]
         return find_missing(self.kube, rights)
 
+    def require_rights(self, *more: Right) -> None:
+        """For programs written for 0.4.0."""
+        require_none_missing([*self.list_missing_rights(patches_claims=False), *find_missing(self.kube, more)])
+
     def require_unreserved_claims(self) -> None:
         """config/admission-claims.yaml would refuse the workload's own pod."""
         with suppress(NotFound, Forbidden):
@@ -141,6 +151,11 @@ class Handover:
                 f"cannot release {self.workload}: its current template failed to start, and hamgr runs the previous "
                 "one. Correct the template first; `hamgr events` shows the failure"
             )
+
+    def stop_own_pod(self) -> None:
+        """For programs written for 0.4.0."""
+        self.workload.make_patch(lent=True).apply(self.kube)
+        self.wait(self.find_own_pod)
 
     def find_own_pod(self) -> str:
         now = Workload.read(self.kube, str(self.workload), self.workload.namespace).obj
@@ -189,7 +204,7 @@ class Handover:
 
     def reread_for_undo(self) -> Handover:
         """A short --timeout, which may have caused the failure, must not end the undo too."""
-        return replace(self.reread(), timeout_s=max(self.timeout_s, _UNDO_S))
+        return replace(self.reread(), timeout_s=max(self.timeout_s, UNDO_S))
 
     def wait(self, find_pending: Callable[[], str], *, per_answer: bool = False) -> None:
         """Poll until nothing is pending, and report each new answer. per_answer: each new one restarts the time."""
@@ -218,6 +233,11 @@ class Handover:
                 if self.workload.exists:
                     raise
         return found
+
+    def mark_claims(self, *, given_back: bool) -> None:
+        """For programs written for 0.4.0."""
+        for patch in self.make_mark_patches(given_back=given_back):
+            patch.apply(self.kube)
 
     def make_mark_patches(self, *, given_back: bool) -> list[Patch]:
         """Set or remove the annotation that makes any leader drop the workload without stopping anything."""

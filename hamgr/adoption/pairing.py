@@ -17,6 +17,7 @@ from hamgr.cib.instances import PLACEHOLDER, SUFFIX, base_of, for_instance
 from hamgr.cluster.tree import tree, values_of
 from hamgr.clusterfile.entries import append_entry
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.kube import claim_marks
 from hamgr.kube.claim_marks import STALE, read_marks
 from hamgr.kube.objects import (
     LABEL_RESOURCE,
@@ -35,6 +36,7 @@ from hamgr.kube.workloads import is_adopted
 from hamgr.nesting import load_json
 
 ANNOTATION_PAIR = "hamgr.io/pair"
+ANNOTATION_COPY, MEMBER = claim_marks.ANNOTATION_COPY, claim_marks.MEMBER  # for programs written for 0.4.0
 LABEL_MADE_FOR = "hamgr.io/made-for"
 PLAIN, PROTECTED, ADOPTED = "plain", "protected", "adopted"
 HIDE_SAVED = "--ignore-db-dirs=hamgr-saved"  # where a former primary keeps its unacknowledged commits

@@ -12,10 +12,9 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from hamgr.adoption.handover import Handover
+from hamgr.adoption.handover import Handover, require_none_missing
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.workload import Patch
-from hamgr.api.status import some_of
 from hamgr.kube.claim_marks import is_guard_refusal
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.objects import PVC, SECRET, Kind, Obj, name_of, namespace_of, uid_of
@@ -108,11 +107,9 @@ def rehearse_phases(phases: Iterable[Phase], handover: Handover, leader: Leader 
     if leader is not None and not only_prints and any(isinstance(step, WriteFile) for step in steps):
         leader.require_own_file()
     patches_claims = any(isinstance(step, Change) and step.patch.kind is PVC for step in steps)
-    if missing := handover.list_missing_rights(patches_claims=patches_claims):
-        if only_prints:
-            return
-        text = f"your Kubernetes user may not {some_of(list(map(str, missing)))}: use another $KUBECONFIG"
-        raise Forbidden(403, "Forbidden", text)
+    if (missing := handover.list_missing_rights(patches_claims=patches_claims)) and only_prints:
+        return
+    require_none_missing(missing)
     created, has_changed_claim = set[tuple[Kind, str]](), False
     for step in steps:
         if isinstance(step, Create):

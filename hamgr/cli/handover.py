@@ -9,19 +9,26 @@ from typing import Any, TypeVar
 
 import click
 
+from hamgr.adoption import handover
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import Leader
 from hamgr.adoption.workload import AdoptionError, Workload
+from hamgr.cli import printed_steps
+from hamgr.cli.cluster_file import read_valid
 from hamgr.cli.connection import Target, open_store
 from hamgr.cli.exits import CommandError
 from hamgr.cli.kubernetes import open_as_user
 from hamgr.cli.param_types import Span
 from hamgr.cli.store_leader import StoreLeader
+from hamgr.clusterfile.load import ClusterFile
 from hamgr.kube.connection import find_namespace
 from hamgr.kube.gateway import Kube
 from hamgr.store.errors import RequestTimeout, StoreUnavailable
+from hamgr.store.revisions import Revision, current
+from hamgr.store.store import Store
 
 F = TypeVar("F", bound=Callable[..., Any])
+UNDO_S, render_patches = handover.UNDO_S, printed_steps.render_patches  # for programs written for 0.4.0
 
 
 def report(line: str) -> None:
@@ -53,8 +60,14 @@ def handover_options(function: F) -> F:
 
 
 @contextmanager
-def open_workload(where: Target, reference: str, namespace: str, timeout_s: float) -> Iterator[tuple[Leader, Handover]]:
+def connect(where: Target) -> Iterator[tuple[Store, Kube]]:
     with connect_to_kubernetes(where) as kube, closing(open_store(where)) as store:
+        yield store, kube
+
+
+@contextmanager
+def open_workload(where: Target, reference: str, namespace: str, timeout_s: float) -> Iterator[tuple[Leader, Handover]]:
+    with connect(where) as (store, kube):
         workload = Workload.read(kube, reference, namespace or find_namespace(kube.config))
         yield StoreLeader(store), Handover(kube, workload, report, timeout_s)
 
@@ -77,3 +90,10 @@ def connect_to_kubernetes(where: Target) -> Iterator[Kube]:
             yield kube
     except AdoptionError as error:
         raise CommandError(str(error)) from None
+
+
+def read_configuration(store: Store) -> tuple[Revision | None, str, ClusterFile]:
+    """For programs written for 0.4.0."""
+    revision = current(store)
+    text = StoreLeader(store).read_text(revision)
+    return revision, text, read_valid(text, "the cluster file")

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import click
 
+from hamgr.adoption import releasing, shared_steps
 from hamgr.adoption.handover import Handover
+from hamgr.adoption.leader import Leader
 from hamgr.adoption.offline import (
     OfflineRelease,
     find_lent_workloads,
     list_running,
     sketch_from_pods,
 )
-from hamgr.adoption.releasing import Release
 from hamgr.adoption.resources import find_application, list_claims_in_file
 from hamgr.adoption.steps import WriteFile, list_steps, rehearse_phases
 from hamgr.adoption.workload import AdoptionError, Workload
@@ -29,7 +30,7 @@ from hamgr.cli.handover import connect_to_kubernetes, handover_options, tolerate
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.published import PublishedStore
-from hamgr.cli.store_leader import StoreLeader
+from hamgr.cli.store_leader import StoreLeader, as_leader
 from hamgr.cluster.footprint import holdings_of
 from hamgr.cluster.homes import HOMES
 from hamgr.cluster.pod_specs import Source, source_of
@@ -121,18 +122,18 @@ def _read_workload(store: Store | None, kube: Kube, namespace: str, reference: s
         raise
 
 
-def _plan(store: Store | None, handover: Handover) -> Release | OfflineRelease:
+def _plan(store: Store | None, handover: Handover) -> releasing.Release | OfflineRelease:
     """The leader stops what it has on record. Anything else is done through Kubernetes."""
     if store is None:
         return OfflineRelease(handover)
-    planned, homes = Release(StoreLeader(store), handover), store.get(HOMES)
+    planned, homes = releasing.Release(StoreLeader(store), handover), store.get(HOMES)
     recorded = [] if homes is None else homes.value
     pods = handover.list_hamgr_pods()
     is_on_record = all(list(home_of(pod)) in recorded for pod in pods) and revisions.current(store) is not None
     return planned if planned.ids or is_on_record else OfflineRelease(handover)
 
 
-def _describe(planned: Release | OfflineRelease, handover: Handover) -> str:
+def _describe(planned: releasing.Release | OfflineRelease, handover: Handover) -> str:
     phases = planned.list_phases()
     files = (step for step in list_steps(phases) if isinstance(step, WriteFile))
     parts = [difference(each.before, each.after, "cluster file", "after the release") for each in files]
@@ -148,12 +149,15 @@ def _warn_of_deletion(handover: Handover) -> list[str]:
     return parts
 
 
-def _is_managed(planned: Release | OfflineRelease, handover: Handover) -> bool:
+def _is_managed(planned: releasing.Release | OfflineRelease, handover: Handover) -> bool:
     workload = handover.workload
     is_lent = is_adopted(workload.obj) or workload.spec.get("replicas") == 0
     is_unfinished = workload.spec.get("replicas") == 1 and any(map(is_adopted, handover.list_revisions()))
     return bool(
-        (isinstance(planned, Release) and planned.ids) or is_lent or is_unfinished or handover.list_hamgr_pods()
+        (isinstance(planned, releasing.Release) and planned.ids)
+        or is_lent
+        or is_unfinished
+        or handover.list_hamgr_pods()
     )
 
 
@@ -228,3 +232,23 @@ def release(
         if everything and (store is None or namespace):
             _require_nothing_left(kube, namespace, store.config.cluster if store else find_cluster_name(where))
     return Exit.OK
+
+
+class Release(releasing.Release):
+    """For programs written for 0.4.0."""
+
+    def __init__(self, store: Store | Leader, handover: Handover) -> None:
+        super().__init__(as_leader(store), handover)
+        self.patches = list(filter(None, map(handover.workload.restore_service, self._services)))
+
+    def check(self) -> None:
+        super().check()
+        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
+
+    def describe(self) -> str:
+        return _describe(self, self._handover)
+
+
+def find_unstopped(store: Store, workload: Workload, more_claims: Iterable[str] = ()) -> str:
+    """For programs written for 0.4.0."""
+    return shared_steps.find_unstopped(StoreLeader(store), workload, tuple(more_claims))

@@ -6,7 +6,10 @@ from collections.abc import Iterator
 
 import click
 
-from hamgr.adoption.replicating import Replication, Wishes
+from hamgr.adoption import replicating
+from hamgr.adoption.handover import Handover
+from hamgr.adoption.leader import Leader
+from hamgr.adoption.replicating import Wishes
 from hamgr.adoption.steps import Create, list_steps, rehearse_phases
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
@@ -24,8 +27,10 @@ from hamgr.cli.leader_client import confirm
 from hamgr.cli.post_render import explain_helm_route
 from hamgr.cli.printed_steps import preview_patches, render_steps
 from hamgr.cli.render.zones import explain_zone_losses
+from hamgr.cli.store_leader import as_leader
 from hamgr.doctor.lenders import find_manager
 from hamgr.kube.objects import STATEFUL_SET, name_of
+from hamgr.store.store import Store
 
 _COST = """\
 What a pair costs:
@@ -40,7 +45,7 @@ What a pair costs:
 Expected downtime: one restart. The replica is copied while the primary serves."""
 
 
-def _describe(replication: Replication, workload: Workload) -> str:
+def _describe(replication: replicating.Replication, workload: Workload) -> str:
     if replication.is_written:
         return f"{replication.pairing.clone} is in the cluster file already. hamgr waits for its replica.\n"
     phases, zone = replication.list_phases(), f", in zone {replication.zone}" if replication.zone else ""
@@ -55,7 +60,7 @@ def _explain_cost(workload: Workload) -> str:
     return f"{_COST}\n{by_pod if workload.kind is STATEFUL_SET else ''}"
 
 
-def _summarize(replication: Replication, status: StatusDoc, workload: Workload) -> Iterator[str]:
+def _summarize(replication: replicating.Replication, status: StatusDoc, workload: Workload) -> Iterator[str]:
     zones = {node: f" in zone {zone.name}" for zone in status.zones for node in zone.nodes}
     for leaf in replication.pair.list_servers(status):
         role = "primary" if leaf.role == "Promoted" else "replica"
@@ -65,7 +70,7 @@ def _summarize(replication: Replication, status: StatusDoc, workload: Workload) 
     yield f"To undo: hamgr unreplicate {workload}"
 
 
-def _check(replication: Replication, *, only_prints: bool) -> None:
+def _check(replication: replicating.Replication, *, only_prints: bool) -> None:
     warnings: list[str] = []
     replication.check()
     with tolerate_absent_leader(lambda why: warnings.extend(replication.guess_server(why)), only_prints=only_prints):
@@ -90,7 +95,7 @@ def replicate(
     zone: str,
     same_zone: bool,
     anyway: bool,
-    helm: bool,
+    helm: bool = False,
     namespace: str,
     yes: bool,
     dry_run: bool,
@@ -100,7 +105,7 @@ def replicate(
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         found, tool = handover.workload, find_manager(handover.workload.obj)
         only_prints = dry_run or bool(tool and not (helm and tool == "Helm"))
-        replication = Replication(leader, handover, Wishes(zone, same_zone, anyway))
+        replication = replicating.Replication(leader, handover, Wishes(zone, same_zone, anyway))
         _check(replication, only_prints=only_prints)
         rehearse_phases(replication.list_phases(), handover, leader, only_prints=only_prints)
         if only_prints:
@@ -117,3 +122,28 @@ def replicate(
         replication.run()
         click.echo("\n".join([*_summarize(replication, leader.read_status(), found), *reminder]))
     return Exit.OK
+
+
+class Replication(replicating.Replication):
+    """For programs written for 0.4.0."""
+
+    def __init__(self, store: Store | Leader, handover: Handover, wishes: Wishes) -> None:
+        super().__init__(as_leader(store), handover, wishes)
+
+    def check(self) -> None:
+        super().check()
+        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
+
+    def check_server(self) -> list[str]:
+        for warning in (warnings := super().check_server()):
+            warn(warning)
+        return warnings
+
+    def render_for_git(self) -> str:
+        return render_steps(self.list_phases())
+
+    def describe(self) -> str:
+        return _describe(self, self._workload)
+
+    def summarize(self) -> Iterator[str]:
+        return _summarize(self, self._leader.read_status(), self._workload)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from hamgr.adoption.leader import ClusterText
+from hamgr.adoption.leader import ClusterText, Leader
 from hamgr.api.exits import Exit
 from hamgr.api.requests import A, Diagnose, Diagnosis, ForgetSet, Request, Switchover
 from hamgr.api.status import StatusDoc
@@ -44,10 +44,10 @@ class StoreLeader:
 
     def read_file(self) -> ClusterText:
         revision = revisions.current(self.store)
-        text = self._read_text(revision)
+        text = self.read_text(revision)
         return ClusterText(text, read_valid(text, "the cluster file"), revision is not None)
 
-    def _read_text(self, revision: revisions.Revision | None) -> str:
+    def read_text(self, revision: revisions.Revision | None) -> str:
         return revision.text if revision else f'cluster: "{self.cluster}"\nfencing:\n  levels: [volume]\n'
 
     def check_file(self, text: str, name: str) -> ClusterText:
@@ -58,7 +58,7 @@ class StoreLeader:
 
     def write_file(self, before: str, after: str, origin: str) -> None:
         revision = revisions.current(self.store)
-        if self._read_text(revision) != before:
+        if self.read_text(revision) != before:
             raise CommandError(
                 "somebody has changed the cluster file meanwhile: run the command again", Exit.UNAVAILABLE
             )
@@ -110,3 +110,8 @@ class StoreLeader:
 
     def switch_over(self, order: Switchover) -> None:
         switch(self.store, order, TEXT)
+
+
+def as_leader(store: Store | Leader) -> Leader:
+    """Programs written for 0.4.0 pass the store itself."""
+    return StoreLeader(store) if isinstance(store, Store) else store

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 
 import click
 
-from hamgr.adoption.pairing import HIDE_SAVED
+from hamgr.adoption import unreplicating
+from hamgr.adoption.handover import Handover
+from hamgr.adoption.leader import Leader
+from hamgr.adoption.pairing import ADOPTED, HIDE_SAVED, PROTECTED
 from hamgr.adoption.steps import rehearse_phases
-from hamgr.adoption.unreplicating import Unreplication
 from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.api.exits import Exit
 from hamgr.cli.change import difference
@@ -20,12 +22,18 @@ from hamgr.cli.handover import (
 )
 from hamgr.cli.leader_client import confirm
 from hamgr.cli.printed_steps import preview_patches, render_steps
+from hamgr.cli.store_leader import as_leader
 from hamgr.doctor.lenders import find_manager
+from hamgr.store.store import Store
 
 
-def _describe(planned: Unreplication, workload: Workload) -> str:
+def _explain_mode(mode: str) -> str:
+    return {PROTECTED: "protected by hamgr", ADOPTED: "adopted by hamgr"}.get(mode, "without failover by hamgr")
+
+
+def _describe(planned: unreplicating.Unreplication, workload: Workload) -> str:
     return (
-        f"{workload} will run {planned.pairing.mode} on claim {planned.kept}. "
+        f"{workload} will run on claim {planned.kept}, {_explain_mode(planned.pairing.mode)}. "
         f"Claim {planned.other} stays until you delete it.\n"
         f"The server gets the argument {HIDE_SAVED}, so that dumps leave out that directory.\n"
         "Its own configuration applies again, also for the event scheduler and for durability.\n"
@@ -33,7 +41,7 @@ def _describe(planned: Unreplication, workload: Workload) -> str:
     )
 
 
-def _summarize(planned: Unreplication, workload: Workload) -> Iterator[str]:
+def _summarize(planned: unreplicating.Unreplication, workload: Workload) -> Iterator[str]:
     if planned.keep:
         yield (
             f"Warning: name claim {planned.kept} in your manifest too. {planned.other} lacks later writes. Do not "
@@ -46,7 +54,7 @@ def _summarize(planned: Unreplication, workload: Workload) -> Iterator[str]:
         advice = (
             f"Keep claim {planned.other} until you have checked {planned.damaged_tables}: a crash may have cost rows."
         )
-    yield f"{workload} is a single database again, {planned.pairing.mode}. {advice}"
+    yield f"{workload} is a single database again, {_explain_mode(planned.pairing.mode)}. {advice}"
 
 
 @click.command()
@@ -61,7 +69,7 @@ def unreplicate(
     with open_workload(target(ctx), workload, namespace, timeout) as (leader, handover):
         found, tool = handover.workload, find_manager(handover.workload.obj)
         only_prints = dry_run or tool not in ("", "Helm")  # hamgr's post-renderer follows the live objects
-        planned = Unreplication(leader, handover, keep)
+        planned = unreplicating.Unreplication(leader, handover, keep)
         planned.check()
         if only_prints:
             planned.confirm_disk()
@@ -78,3 +86,21 @@ def unreplicate(
         planned.run()
         report("\n".join(_summarize(planned, found)))
     return Exit.OK
+
+
+class Unreplication(unreplicating.Unreplication):
+    """For programs written for 0.4.0."""
+
+    def __init__(self, store: Store | Leader, handover: Handover, keep: int) -> None:
+        super().__init__(as_leader(store), handover, keep)
+
+    def check(self) -> None:
+        super().check()
+        rehearse_phases(self.list_phases(), self._handover, self._leader, only_prints=False)
+
+    def describe(self) -> str:
+        return _describe(self, self._workload)
+
+    def run(self) -> None:
+        super().run()
+        report("\n".join(_summarize(self, self._workload)))

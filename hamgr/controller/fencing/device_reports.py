@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import cast
+
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.parts import Parts
+from hamgr.controller.state.event_recorder import EventRecorder
 
 
 class DeviceReports:
     """Used by the control thread alone."""
 
-    def __init__(self, fences: Fences, parts: Parts) -> None:
+    def __init__(self, fences: Fences, parts: Parts | EventRecorder, now: Callable[[], float] | None = None) -> None:
+        """Programs written for 0.4.0 pass a recorder and the time since the epoch instead of the parts."""
         self._fences = fences
-        self._recorder = parts.recorder
-        self._now = parts.now
-        self._tested = parts.tested_devices
+        if now is None:
+            parts = cast("Parts", parts)
+            self._recorder, self._now, self._tested = parts.recorder, parts.now, parts.tested_devices
+        else:
+            self._recorder, self._now, self._tested = cast("EventRecorder", parts), now, {}
         self._sick: dict[str, str] = {}  # devices that do not work, as was told
 
     def advance(self) -> None:

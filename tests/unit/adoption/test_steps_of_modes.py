@@ -164,3 +164,8 @@ def test_without_a_leader_steps_are_printed_with_a_warning_and_without_events(mo
     result = world.run("replicate", "--dry-run")
     assert (result.exit_code, "events: false" in result.stdout, "not checked" in result.stderr) == (0, True, True)
     assert isinstance(world.run("replicate").exception, RequestTimeout)
+
+
+@pytest.mark.parametrize(("metadata", "words"), [({}, "without failover by hamgr"), (PROTECTED, "protected by hamgr")])
+def test_unreplicate_says_whether_the_single_database_fails_over(metadata, words):
+    assert f"is a single database again, {words}." in make_world("replicate", **metadata).order("unreplicate")

@@ -1,9 +1,12 @@
 """Fence devices in the leader's hands: wrong ones are left out with a sentence, registered ones are asked regularly."""
 
+from unittest.mock import Mock
+
 from fixtures.waiting import wait_until
 
 from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.load import load_yaml
+from hamgr.controller.fencing.device_reports import DeviceReports
 from hamgr.controller.fencing.device_watch import EVERY_S, DeviceWatch
 from hamgr.fencer.devices.health import DeviceHealth
 from hamgr.fencer.topology import DeviceConfig
@@ -86,3 +89,17 @@ def test_a_failure_of_the_asking_itself_is_not_the_end_of_it():
 
     wait_until(again)
     watch.close()
+
+
+def test_a_monitor_written_for_0_4_gets_its_texts_back():
+    watch = DeviceWatch(lambda: {"rack": "it is dark", "board": ""})
+    watch.look()
+    wait_until(lambda: watch.found() == {"rack": "it is dark", "board": ""})
+    watch.close()
+
+
+def test_device_reports_take_the_recorder_and_clock_of_0_4():
+    fences, recorder = Mock(tested_devices={}, sick_devices=lambda: {"rack": "it is dark"}), Mock()
+    DeviceReports(fences, recorder, lambda: 7.0).advance()
+    recorder.emit.assert_called_once_with("fence_device", "it is dark", level="error", device="rack")
+    fences.note_change.assert_called_once_with(7.0)
