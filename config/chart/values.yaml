@@ -13,6 +13,11 @@ cluster: main
 namespaces: [default]
 # Lets `hamgr protect` work in every namespace. hamgrd may then delete and patch any pod.
 protectAllNamespaces: false
+# Gives hamgrd only the rights of `hamgr protect`, and confines its pods and patches by admission policies (docs/security.md).
+# `adopt`, `replicate` and a cluster file's pods need false.
+protectOnly: false
+# With protectOnly, false keeps hamgrd from reading Secrets in `namespaces`. It then cannot warn that a replacement lacks one.
+readSecrets: true
 
 image:
   # Build it with `make image` or the Containerfile, and push it to a registry that your nodes reach.
@@ -81,8 +86,12 @@ monitoring:
 # hamgrd's /metrics, /healthz and /readyz, on every node.
 metricsPort: 9433
 
+# Limits who may connect to the chart's etcd, and to hamgrd in the profile light.
 networkPolicy:
   enabled: true
+  # For profile light: who may reach metricsPort, as the `from` of a NetworkPolicy.
+  # Empty: everyone; but with protectOnly and without monitoring.enabled, only hamgrd and the kubelet.
+  metricsFrom: []
 
 # ValidatingAdmissionPolicies: what hamgrd's account may create, and who may use the claims of its databases.
 admissionPolicies: false

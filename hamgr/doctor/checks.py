@@ -27,9 +27,12 @@ _OUTSIDE = "it fits, but needs a hamgrd or an entry under `nodes` in the cluster
 
 def check_rights(facts: Facts) -> Iterator[Finding]:
     if missing := facts.survey.missing_rights:
+        has_role = all(each.resource == "pods/binding" for each in missing)
         text = (
-            f"resources cannot fail over, because hamgrd may not {some_of(list(map(str, missing)))}. Add the namespace "
-            "to the chart's value `namespaces`, or apply config/rbac.yaml of this version"
+            f"resources cannot fail over, because hamgrd may not {some_of(list(map(str, missing)))}. "
+            + ("" if has_role else "Add the namespace to the chart's value `namespaces`. ")
+            + "If the chart's value `protectOnly` is set, run `helm upgrade hamgr CHART -n hamgr-system --reuse-values "
+            "--set protectOnly=false`. Without the chart, apply config/rbac.yaml of this version"
         )
         yield Finding("rights-missing", text)
 

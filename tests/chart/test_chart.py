@@ -36,6 +36,7 @@ THREE = {"etcd": {"image": "example/etcd:v3.6.5"}}
 MONITORED = {"monitoring": {"enabled": True, "dashboard": True, "labels": {"release": "prometheus"}}}
 WHOLE = {**THREE, **MONITORED, "namespaces": ["shop", "books"], "admissionPolicies": True, "snapshots": True}
 WHOLE |= {"replaceAttacher": True, "image": {"architectures": ["amd64"]}}
+PROTECT_ONLY = {"profile": "light", "protectOnly": True}
 OPERATORS = "monitoring.coreos.com/v1"  # the Prometheus operator's, of which Kubernetes has no schemas
 
 
@@ -52,7 +53,7 @@ def one(objects, kind, name):
     return found
 
 
-@pytest.mark.parametrize("values", [THREE, OWN_ETCD, WHOLE, {"profile": "light"}])
+@pytest.mark.parametrize("values", [THREE, OWN_ETCD, WHOLE, {"profile": "light"}, PROTECT_ONLY])
 def test_helm_and_kubernetes_accept_it(values):
     report = helm.lint(CONFIG / "chart", values, strict=True)
     assert [message for message in report["messages"] if message["severity"] > 1] == []
@@ -72,6 +73,9 @@ def test_the_chart_has_no_symbolic_link_for_helm_to_warn_about():
         ({"profile": "lite"}, "choose etcd or light"),
         ({"profile": "light", "replicas": 11}, "replicas must be between 2 and 10"),
         ({"profile": "light", "settings": {"self-fencing": "kill"}}, "need etcd and the host"),
+        ({"protectOnly": "false"}, "protectOnly must be true or false"),
+        (PROTECT_ONLY | {"snapshots": True}, "set snapshots=false or protectOnly=false"),
+        ({"readSecrets": False}, "set readSecrets=true or protectOnly=true"),
         ({"etcd": {"image": ""}}, "name etcd's image"),
         ({"etcd": {"replaceAfter": "soon"}}, "etcd.replaceAfter is not a duration"),
         ({"etcd": {"members": 0}}, "name the members of your own etcd in etcd.endpoints"),
@@ -130,6 +134,43 @@ def test_each_namespace_gets_the_rights_of_the_manifest_for_systemd():
     assert "default" not in rights
     policy = one(objects, "ValidatingAdmissionPolicy", "hamgrd-pods")
     assert policy["spec"]["validations"][0]["expression"] == "request.namespace in ['shop', 'books']"
+
+
+@pytest.mark.parametrize(("reads", "more"), [(True, {"secrets"}), (None, {"secrets"}), (False, set())])
+def test_protect_only_replaces_the_role_of_each_namespace_and_confines_the_releases_account(reads, more):
+    objects, _ = rendered(PROTECT_ONLY | {"namespaces": ["shop", "ha"], "readSecrets": reads}, "ha")
+    for namespace, name in (("shop", "hamgrd"), ("ha", "hamgrd-resources")):
+        there = [each for each in objects if each["metadata"].get("namespace") == namespace]
+        role = one(there, "Role", one(there, "RoleBinding", name)["roleRef"]["name"])
+        granted = {resource for rule in role["rules"] for resource in rule["resources"]}
+        assert granted == {"pods", "events", "networkpolicies", "configmaps", *more}
+    for name in ("pods", "patches"):
+        policy = one(objects, "ValidatingAdmissionPolicy", f"hamgrd-protect-only-{name}")
+        assert "'system:serviceaccount:ha:hamgrd'" in policy["spec"]["matchConditions"][0]["expression"]
+
+
+def test_an_install_from_before_protect_only_keeps_its_rights():
+    older = {"protectOnly": None, "readSecrets": None, "networkPolicy": {"metricsFrom": None}}
+    objects, _ = rendered({"profile": "light"} | older)
+    assert "pods/binding" in str(objects)
+    assert "hamgrd-protect-only" not in str(objects)
+
+
+@pytest.mark.parametrize(
+    ("values", "scrapers"),
+    [
+        ({"profile": "light"}, [{}]),
+        (PROTECT_ONLY, []),
+        (PROTECT_ONLY | MONITORED, [{}]),
+        (PROTECT_ONLY | {"networkPolicy": {"metricsFrom": [{"podSelector": {}}]}}, [{"from": [{"podSelector": {}}]}]),
+    ],
+)
+def test_the_light_profile_admits_only_other_hamgrd_pods_and_scrapes(values, scrapers):
+    objects, _ = rendered(values)
+    daemons = one(objects, "Deployment", "hamgr")["spec"]["selector"]
+    ingress = [{"from": [{"podSelector": daemons}]}, *({"ports": [{"port": 9433}]} | each for each in scrapers)]
+    policy = one(objects, "NetworkPolicy", "hamgr")["spec"]
+    assert policy == {"podSelector": daemons, "policyTypes": ["Ingress"], "ingress": ingress}
 
 
 @pytest.mark.parametrize(("values", "count"), [({}, 8), ({"guardSets": None}, 8), ({"guardSets": False}, 0)])

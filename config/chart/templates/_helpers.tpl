@@ -44,8 +44,10 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 {{- define "hamgr.manifests" -}}
 {{- $root := index . 0 }}
 {{- $text := $root.Files.Get (index . 1) | replace "namespace: default" "namespace: EACH" | replace "hamgr-system" $root.Release.Namespace }}
+{{- $isRoleReplaced := and $root.Values.protectOnly (eq (index . 1) "files/rbac.yaml") }}
 {{- range $document := regexSplit "(?m)^---$" $text -1 }}
 {{- if or (contains "kind: Namespace" $document) (contains "\nkind: ConfigMap" $document) }}
+{{- else if and $isRoleReplaced (contains "\nkind: Role\n" $document) (contains "namespace: EACH" $document) }}
 {{- else if contains "namespace: EACH" $document }}
 {{- range $namespace := uniq $root.Values.namespaces }}
 {{- /* hamgr's own namespace has a Role and a RoleBinding named hamgrd already. */}}

@@ -20,3 +20,28 @@ spec:
       ports: [{port: peer}]
     - ports: [{port: metrics}]
 {{- end }}
+{{- if and .Values.networkPolicy.enabled (include "hamgr.isLight" .) }}
+# Egress is not limited: hamgrd connects to the API server, kubelets, databases and fence devices.
+# Kubernetes always lets the kubelet's probes in.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "hamgr.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "hamgr.selector" . | nindent 6 }}
+      app.kubernetes.io/component: hamgrd
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {{- include "hamgr.selector" . | nindent 14 }}
+              app.kubernetes.io/component: hamgrd
+    {{- if or .Values.networkPolicy.metricsFrom .Values.monitoring.enabled (not .Values.protectOnly) }}
+    - ports: [{port: {{ .Values.metricsPort }}}]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+    {{- end }}
+{{- end }}
