@@ -21,21 +21,22 @@ _MOST = 20
 
 def rehearse_as_caller(where: Target, known: Iterable[Finding]) -> list[Finding]:
     """Return what the caller can add to hamgrd's findings. Without a kubeconfig, hamgrd's notices stand alone."""
+    known = list(known)
     names = list(dict.fromkeys(each.resource for each in known if each.code in INCONCLUSIVE and "/" in each.resource))
     found: list[Finding] = []
     if names:
         with suppress(KubeError), closing(Kube(where.kubernetes or KubeConfig())) as kube:
             for name in names[:_MOST]:
                 with suppress(KubeError):
-                    found += _rehearse(kube.rehearse(), name)
+                    found += _rehearse(kube.rehearse(), name, {each.text for each in known})
     return found
 
 
-def _rehearse(kube: Kube, name: str) -> Iterator[Finding]:
+def _rehearse(kube: Kube, name: str, known_texts: set[str]) -> Iterator[Finding]:
     namespace, kind, short = parse_reference(name)
     workload = Workload.collect(kind, kube.get(kind.path(short, namespace)), kube.list(POD.collection(namespace)).items)
     found = list(rehearse_next_pod(kube, workload))
-    for finding in (each for each in found if look_up(each.code).answer != YES):
+    for finding in (each for each in found if look_up(each.code).answer != YES and each.text not in known_texts):
         yield replace(finding, text=f"{finding.text}. This was found with your rights; hamgrd does not see it")
     if not found:
         text = f"with your rights, a dry run has admitted the next pod of {name}, and its Secrets exist"

@@ -140,7 +140,8 @@ def _explain_workload(ctx: click.Context, store: Store, name: str, node: str, ou
     if node:
         require_node(store, node)
     status = fetch_checked(store, name.__eq__, _CHECK_S)
-    status = status.with_more(rehearse_as_caller(target(ctx), (f for f in status.notices if f.resource == name)))
+    known = (each for each in (*status.findings, *status.notices) if each.resource == name)
+    status = status.with_more(rehearse_as_caller(target(ctx), known))
     if (workload := next((each for each in status.protected if each.id == name), None)) is None:
         raise CommandError(f"{name} is no longer protected", Exit.NO_OBJECT)
     if output == TEXT:

@@ -112,6 +112,20 @@ def test_a_secret_that_hamgrd_may_not_read_is_checked_with_the_callers_rights(wo
     assert judge(status.with_more(found)) == "no (unstartable)"
 
 
+def test_the_caller_does_not_repeat_an_obstacle_that_hamgrd_has_found(world, monkeypatch):
+    world.spec["containers"][0]["envFrom"] = [{"secretRef": {"name": "password"}}]
+    world.kube.refusals.append(("GET", "/secrets/", 403, 'User "hamgrd" cannot get resource "secrets"'))
+    world.kube.refusals.append(("POST", "/pods", 403, FORBIDDEN + "violates PodSecurity"))
+    status = world.start().settle()
+    del world.kube.refusals[0]
+    world.kube.objects[POD.collection("default")] = {"metadata": {}, "items": world.cache.list(POD)}
+    monkeypatch.setattr(world.kube, "close", lambda: None, raising=False)
+    monkeypatch.setattr(own_checks, "Kube", lambda _config: world.kube)
+    target = type("Target", (), {"kubernetes": None})
+    (found,) = own_checks.rehearse_as_caller(target, (*status.findings, *status.notices))
+    assert "Secret default/password" in found.text
+
+
 def test_a_workload_is_not_ok_before_its_first_rehearsal(world):
     status = world.start().publish()
     assert (judge(status), render_oneline(status)[1]) == ("not checked yet", 1)
