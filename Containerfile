@@ -1,5 +1,5 @@
 # hamgr in a container, for config/chart: podman build -t REPOSITORY/hamgr:TAG .
-# To fence by level `node` from it: --build-arg AGENTS=fence-agents (Debian's; docs/fencing.md says how devices get their secrets).
+# It has the agent of the chart's powerFence. For other fence devices: --build-arg AGENTS=fence-agents (Debian's; docs/fencing.md says how devices get their secrets).
 # The same Python version as Debian 12's, which `make image` packs and the tests run on.
 ARG PYTHON=python:3.11-slim-bookworm
 
@@ -13,7 +13,7 @@ COPY sandbox sandbox
 RUN sed -nE 's/^([^ #]+==[^ ]+).*/\1/p' requirements.lock > /tmp/versions \
  && rm -f hamgr/_version.py \
  && python -m venv /opt/hamgr \
- && /opt/hamgr/bin/pip install --no-cache-dir --constraint /tmp/versions .
+ && /opt/hamgr/bin/pip install --no-cache-dir --constraint /tmp/versions ".[cloud]"
 
 FROM ${PYTHON}
 ARG AGENTS=""

@@ -86,7 +86,7 @@ lock: ## regenerate requirements.lock with the newest packages that pyproject.to
 	$(or $(PYTHON),python3) -m venv build/lock
 	build/lock/bin/python -m pip install --quiet --disable-pip-version-check --upgrade uv
 	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-annotate \
-	  --no-emit-index-url --custom-compile-command "make lock" --extra test --extra web --group setup --no-emit-package hamgr \
+	  --no-emit-index-url --custom-compile-command "make lock" --extra cloud --extra test --extra web --group setup --no-emit-package hamgr \
 	  --output-file requirements.lock pyproject.toml sandbox/pyproject.toml
 	build/lock/bin/uv pip compile --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-annotate \
 	  --no-emit-index-url --custom-compile-command "make lock" --constraint requirements.lock \

@@ -35,7 +35,7 @@ def main() -> int:
     """Print them; exit code 1 when the lock lacks one."""
     entries = re.split(r"\n(?=[A-Za-z0-9])", LOCK.read_text().partition("make lock\n")[2])
     locked = {canonicalize_name(re.split(r"[=\[ ;]", entry, maxsplit=1)[0]): entry for entry in entries}
-    names = sorted(needed("hamgr", frozenset({"web"})))
+    names = sorted(needed("hamgr", frozenset({"cloud", "web"})))
     if missing := [name for name in names if name not in locked]:
         print(f"requirements.lock lacks {', '.join(missing)}: make lock", file=sys.stderr)
         return 1

@@ -2,6 +2,7 @@
 
 import importlib.util
 import os
+import re
 import shutil
 import sys
 import sysconfig
@@ -36,6 +37,7 @@ innodb-log-file-size = 32M
 !includedir /etc/mysql/conf.d
 """
 _VENV = Path("/opt/hamgr")
+_UNUSED = re.compile(r"botocore/data/(?!ec2/2016-11-15/|sts/).+/")  # the models of all other AWS services
 _OLD_RELEASE = "/opt/old-release"
 _PYTHON = Path(sys.base_exec_prefix, "bin", f"python{sysconfig.get_python_version()}")
 
@@ -128,7 +130,7 @@ def _build_hamgr() -> Layer:
     layer.add_text(_VENV / "pyvenv.cfg", f"home = {_PYTHON.parent}\ninclude-system-site-packages = false\n")
     layer.add_link(_VENV / "bin/python", _PYTHON)
     hamgr = metadata.distribution("hamgr")
-    for dependency in _find_dependencies(hamgr):
+    for dependency in _find_dependencies(hamgr, "cloud"):
         _add_distribution(layer, site, dependency)
     # An editable installation does not list its source files.
     for package in ("hamgr", "hamgr_agents"):
@@ -158,9 +160,9 @@ def _build_old_release() -> Layer:
     return layer
 
 
-def _find_dependencies(root: metadata.Distribution) -> list[metadata.Distribution]:
+def _find_dependencies(root: metadata.Distribution, extra: str = "") -> list[metadata.Distribution]:
     found: dict[str, metadata.Distribution] = {}
-    waiting = [(root, {""})]
+    waiting = [(root, {"", extra})]
     while waiting:
         distribution, extras = waiting.pop()
         for needed in map(Requirement, distribution.requires or ()):
@@ -173,7 +175,7 @@ def _find_dependencies(root: metadata.Distribution) -> list[metadata.Distributio
 
 def _add_distribution(layer: Layer, site: Path, distribution: metadata.Distribution) -> None:
     home = Path(str(distribution.locate_file("")))
-    names = [str(file) for file in distribution.files or () if ".." not in file.parts]
+    names = [str(file) for file in distribution.files or () if ".." not in file.parts and not _UNUSED.match(str(file))]
     bytecode = [importlib.util.cache_from_source(name) for name in names if name.endswith(".py")]
     for name in (*names, *bytecode):
         if (home / name).is_file():
