@@ -19,6 +19,11 @@ protectOnly: false
 # With protectOnly, false keeps hamgrd from reading Secrets in `namespaces`. It then cannot warn that a replacement lacks one.
 readSecrets: true
 
+# On TKE and EKS: lets hamgr stop the machine of a silent node whose detach hangs, and start it again (docs/clouds.md).
+# Either a role's ARN, or secret/NAME for a Secret in hamgr's namespace with access_key and secret_key. Empty: off.
+# A stop can erase the machine's local disks, and its node group may replace it.
+powerFence: ""
+
 image:
   # Build it with `make image` or the Containerfile, and push it to a registry that your nodes reach.
   repository: hamgr

@@ -77,6 +77,7 @@ _OBSTACLES = {
     "fence-refused": Code(WARNING, NO, "Exempt hamgrd's ServiceAccount from the admission policy"),
     "fencing-held": Code(CRITICAL, WAIT, "Check the network; if the node is dead, run `hamgr fence NODE`"),
     "manual-fencing": Code(WARNING, WAIT, "Add a fencing level other than manual"),
+    "power-fence-unfit": Code(WARNING, UNSURE, "Correct the cloud's policy or keys; `hamgr fence test power-fence`"),
     "unfenceable": Code(WARNING, NO, "Change the workload, its volumes or the fencing levels", refuses=True),
     "volume-unfenceable": Code(WARNING, NO, _FENCE_POWER, refuses=True),
     "volume-unusable": Code(WARNING, NO, "Copy the data to a CSI block volume", refuses=True),
@@ -115,7 +116,7 @@ def _declare(severity: str, answer: str, names: str) -> dict[str, Code]:
 
 _NO_OBSTACLES = {
     # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
-    **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed no-self-fence"),
+    **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed machine-not-started no-self-fence"),
     **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
     **_declare(WARNING, YES, "node-tainted zone-lost"),
     # It is down or failing where it is, which does not keep it from leaving a dead node.
@@ -148,7 +149,7 @@ _NOTICES = """
     heartbeats-blocked ignores-sigterm kubelet-port-closed labels-unseen last-resort-node load-balancer-mode
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
-    set-unguarded template-changed unprotected webhooks-unseen workload-managed
+    no-power-fence set-unguarded template-changed unprotected webhooks-unseen workload-managed
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

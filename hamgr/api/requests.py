@@ -145,7 +145,7 @@ class FenceDeviceList:
 
 @dataclass(frozen=True, slots=True)
 class TopologyLevel:
-    """One configured level."""
+    """One configured level. follows_driver: a detach gets the timeout of its CSI driver, if that is longer."""
 
     level: str
     devices: tuple[str, ...]
@@ -154,6 +154,7 @@ class TopologyLevel:
     delay_s: float
     random_delay_s: float
     action: str
+    follows_driver: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -151,6 +151,8 @@ def _level(level: TopologyLevel, promise_s: float | None) -> str:
         fit = f"it stops within {promise_s:g} s" if promise_s is not None else "REFUSED: it does not fence itself"
         parts.append(fit)
     parts.append(f"time-out {level.timeout_s:g} s")
+    if level.follows_driver:
+        parts.append("or longer if the CSI driver needs it")
     if level.attempts > 1:
         parts.append(f"{level.attempts} attempts")
     if level.delay_s or level.random_delay_s:

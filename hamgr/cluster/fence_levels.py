@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from hamgr.api.machines import AGENT
 from hamgr.cib.durations import parse_ms
 from hamgr.clusterfile.fencing import FenceDevice, FenceLevel, Fencing, levels_for
 from hamgr.fencer.levels import node as node_level
 from hamgr.fencer.topology import (
     DEFAULT_DRIVERS,
+    POWER_DEVICE,
     Delay,
     DeviceConfig,
     FencingConfig,
@@ -19,12 +21,16 @@ from hamgr.fencer.topology import (
 
 
 def fencing_config(
-    fencing: Fencing, nodes: Mapping[str, Mapping[str, str]], namespace: str = "default"
+    fencing: Fencing,
+    nodes: Mapping[str, Mapping[str, str]],
+    namespace: str = "default",
+    power_fence: Mapping[str, str] | None = None,
 ) -> tuple[FencingConfig, list[str]]:
     """The fencer's settings for these nodes, and what is wrong with devices that are left out for it, as sentences.
 
     nodes: name to node attributes, which levels may be chosen by. namespace: where the devices' Secrets are. A level
     with a device that was left out fails when its turn comes; the other levels stand.
+    power_fence: the parameters of hamgrd's power fence; None if it is off.
     """
     devices, troubles = usable_devices(fencing)
     serves = {
@@ -36,11 +42,18 @@ def fencing_config(
         )
         for node, attributes in nodes.items()
     )
+    if power_fence is not None and POWER_DEVICE in serves:
+        troubles.append(f"the power fence is off, because the cluster file has a device {POWER_DEVICE}: rename that")
+        power_fence = None
+    if power_fence is not None:
+        # The fence repeats the call. A short one cannot go on for long under a leader that is frozen.
+        devices[POWER_DEVICE] = DeviceConfig.from_params(POWER_DEVICE, AGENT, {"power_timeout": "30", **power_fence})
     config = FencingConfig(
         topology=topology,
         devices=devices,
         drivers=DEFAULT_DRIVERS | frozenset(fencing.drivers),
         secrets_namespace=namespace,
+        has_power_fence=power_fence is not None,
     )
     return config, troubles
 
@@ -74,6 +87,7 @@ def _level(level: FenceLevel, fencing: Fencing, serves: Mapping[str, Sequence[st
         defaults.attempts if level.retries is None else level.retries + 1,
         Delay(_seconds(level.delay, 0.0), _seconds(level.random_delay, 0.0)),
         "reboot" if any(device.action == "reboot" for device in fencing.devices if device.id in devices) else "off",
+        pins_default=kind == "volume" and _seconds(level.timeout, 0.0) == defaults.timeout_s,
     )
 
 

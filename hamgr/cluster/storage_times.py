@@ -14,6 +14,7 @@ Samples = Mapping[str, Mapping[str, tuple[int, ...]]]
 """The latest durations in milliseconds, by driver and operation."""
 
 _KEPT = 3
+_OVERDUE_TIMES, _OVERDUE_AT_LEAST_S = 3, 30.0
 _LONGEST_MS = 86_400_000
 _ASSUMED_MS = {  # as in docs/clouds.md
     "com.tencent.cloud.csi.cbs": {DETACH: 5000, ATTACH: 5000},
@@ -51,6 +52,12 @@ def estimate_times(samples: Samples, driver: str) -> DiskTimes | None:
         return None
     other = max(known.values())
     return DiskTimes(driver, known.get(DETACH, other), known.get(ATTACH, other), tuple(sorted(measured)))
+
+
+def find_overdue_s(samples: Samples, driver: str) -> float:
+    """Return after how long a detach counts as hung."""
+    times = estimate_times(samples, driver)
+    return max(_OVERDUE_AT_LEAST_S, _OVERDUE_TIMES * times.detach_ms / 1000 if times else 0.0)
 
 
 def add_sample(samples: Samples, driver: str, operation: str, took_ms: int) -> Samples:

@@ -15,6 +15,8 @@ from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.fences import Fences
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.fencing.local_targets import add_local_resources
+from hamgr.controller.fencing.machine_facts import WatchedMachines
+from hamgr.controller.fencing.machine_starts import MachineStarts
 from hamgr.controller.nodes.handover_clock import HandoverClock
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
@@ -26,7 +28,7 @@ from hamgr.controller.state.peers import Peers
 from hamgr.controller.transition.current import Transitions
 from hamgr.executor.executor import Executor
 from hamgr.fencer.history import EtcdRecords
-from hamgr.fencer.records import FenceRecord
+from hamgr.fencer.records import FenceRecord, Target
 from hamgr.kube.occupancy import Occupancy
 from hamgr.store.eventlog import EventLog
 from hamgr.store.leadership import Leadership
@@ -130,6 +132,13 @@ def make_fences(
 ) -> Fences:
     """The fences of a session, those among them that earlier leaders have begun."""
     observations, records = parts.observations, past.records
+    power_fence, starts = parts.settings.power_fence, MachineStarts(deps.clock)
+    machines = None if power_fence is None or deps.cache is None else WatchedMachines(parts, deps.cache, starts)
+
+    def describe(node: str) -> Target:
+        machine = machines.find_machine(node) if machines else ""
+        return replace(add_local_resources(parts, targets.node(node)), machine=machine)
+
     return Fences(
         lambda config: deps.fencer(
             config,
@@ -138,11 +147,14 @@ def make_fences(
             HandoverClock(deps.store, observations.lost_for_s).lost_for_s,
             observations.kubelet_lives,
             background.gate,
+            *([machines] if machines else []),
         ),
         past.fences,
         guard=guard,
-        describe=lambda node: add_local_resources(parts, targets.node(node)),
+        describe=describe,
         boots=observations.boots,
         rejoin=background.rejoin,
         fence_cleanup=background.fence_cleanup,
+        power_fence=power_fence,
+        starts=starts,
     )

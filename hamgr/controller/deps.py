@@ -14,6 +14,7 @@ from hamgr.controller.nodes.lookout import Lookout
 from hamgr.controller.state.announcements import Listener
 from hamgr.executor.executor import ExecutorDeps
 from hamgr.executor.registry import Registry
+from hamgr.fencer.deps import MachineFacts
 from hamgr.fencer.history import EtcdRecords
 from hamgr.fencer.records import FenceRecord
 from hamgr.fencer.topology import FencingConfig
@@ -33,6 +34,7 @@ class FencerFactory(Protocol):
     lost_for_s: for how long a node's member lease is known to be gone; None while it is there.
     kubelet_lives: whether a node's kubelet has shown life within the last so many seconds.
     gate: what its requests to Kubernetes have to pass.
+    machines: given only with a power fence.
     """
 
     def __call__(
@@ -43,6 +45,7 @@ class FencerFactory(Protocol):
         lost_for_s: Callable[[str], float | None],
         kubelet_lives: Callable[[str, float], bool],
         gate: Gate,
+        machines: MachineFacts | None = None,
     ) -> FencerPort: ...
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 
@@ -31,3 +32,4 @@ class ControllerSettings:
     namespace: str = "hamgr-system"
     config_map: str = ""
     recheck_s: float = 0.0  # an upper limit for cluster-recheck-interval; 0: none
+    power_fence: Mapping[str, str] | None = None  # the parameters of its agent; None: it is off

@@ -25,7 +25,8 @@ def explain_wait(leader: str, members: Mapping[str, MemberInfo], fences: Iterabl
         return f"hamgrd on {', '.join(unfit)} is older, or has an agent without the capability confirms_leadership"
     for fence in fences:
         reached = fence.levels[: fence.level_index + 1]
-        if fence.outcome is Outcome.PENDING and any(LEVELS[each.level].switches_off for each in reached):
+        is_switching = fence.outcome is Outcome.PENDING and any(LEVELS[each.level].switches_off for each in reached)
+        if is_switching or fence.owes_start:
             return f"a fence device may be switching node {fence.target.node}"
     return ""
 

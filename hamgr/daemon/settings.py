@@ -192,6 +192,15 @@ class FenceAgentsSection(DaemonSection):
     """`params-from: file:/PATH` must be below this directory."""
 
 
+class PowerFenceSection(DaemonSection):
+    """Stops the cloud machine of a silent node whose detach hangs (docs/power-fence.md)."""
+
+    enabled: bool = False
+    """Whether level `node` follows level `volume`, with the agent `fence_hamgr_cloud`. Set it alike on all nodes."""
+    params: dict[str, Value] = Field(default_factory=dict)
+    """The agent's parameters, such as `credentials_path`."""
+
+
 class AlertsSection(DaemonSection):
     """The alert programs that the cluster file may use on this node."""
 
@@ -297,6 +306,7 @@ class Settings(DaemonSection):
     """Whether and how this node stops its own instances when it is cut off (docs/self-fencing.md)."""
     self_fence: SelfFenceSection = Field(default_factory=SelfFenceSection)
     fence_agents: FenceAgentsSection = Field(default_factory=FenceAgentsSection)
+    power_fence: PowerFenceSection = Field(default_factory=PowerFenceSection)
     alerts: AlertsSection = Field(default_factory=AlertsSection)
     executor: ExecutorSection = Field(default_factory=ExecutorSection)
     workers: Annotated[int, Field(ge=1, le=256)] = 32
@@ -312,6 +322,8 @@ class Settings(DaemonSection):
             raise wrong("the key 'etcd' is missing")
         if self.store == "kubernetes" and self.etcd is not None:
             raise wrong("with `store: kubernetes`, remove the key 'etcd'")
+        if self.power_fence.enabled and not self.kubernetes.enabled:
+            raise wrong("`power-fence` needs `kubernetes.enabled`, because the Nodes name the machines")
         if self.store == "etcd" and self.host_access:
             return self
         setting = "`store: kubernetes`" if self.store == "kubernetes" else "`host-access: false`"

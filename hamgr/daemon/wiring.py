@@ -48,7 +48,7 @@ from hamgr.daemon.sources import Sources
 from hamgr.daemon.stores import open_store, prepare_store
 from hamgr.executor.executor import ExecutorDeps
 from hamgr.executor.registry import Registry
-from hamgr.fencer.deps import FencerDeps
+from hamgr.fencer.deps import FencerDeps, MachineFacts
 from hamgr.fencer.fencer import Fencer
 from hamgr.fencer.history import FENCES, EtcdRecords, records_of
 from hamgr.fencer.records import FenceRecord, Target
@@ -412,6 +412,7 @@ def _controller_settings(settings: Settings) -> ControllerSettings:
         workers=settings.workers,
         namespace=settings.kubernetes.namespace,
         config_map=settings.configuration.from_config_map or "",
+        power_fence=settings.power_fence.params if settings.power_fence.enabled else None,
     )
 
 
@@ -432,6 +433,7 @@ class _FencerFactory:
         lost_for_s: Callable[[str], float | None],
         kubelet_lives: Callable[[str, float], bool],
         gate: Gate,
+        machines: MachineFacts | None = None,
     ) -> Fencer:
         sight = self._sight
         cache = None if sight is None else sight.cache
@@ -454,6 +456,7 @@ class _FencerFactory:
                 programs=fence_programs(self._settings),
                 clock=time.monotonic,
                 stopping=threading.Event(),
+                machines=machines or MachineFacts(),
             )
         )
 

@@ -9,8 +9,9 @@ from hamgr.api.status import Finding
 from hamgr.cluster.fence_targets import claims, planned_claims
 from hamgr.doctor.facts import Facts
 from hamgr.doctor.subject import Subject
-from hamgr.fencer import provable
+from hamgr.fencer import drivers, provable
 from hamgr.fencer.reasons import Reason
+from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.pods import is_ready
 
 
@@ -53,7 +54,7 @@ def check_drivers(facts: Facts) -> Iterator[Finding]:
         nodes = facts.cib.nodes if found else ()
         unfit = {str(why) for node in nodes for why in provable.explain_unfit_levels(config, node.name, found)}
         for why in (each for each in found if str(each) in unfit):
-            code = "driver-untrusted" if why.code == "driver-not-listed" else "volume-unfenceable"
+            code = "driver-untrusted" if why.code in ("driver-not-listed", "driver-unsafe") else "volume-unfenceable"
             yield Finding(code, f"{subject.id} cannot fail over: {why}", resource=subject.id)
 
 
@@ -72,3 +73,23 @@ def check_node_fences(facts: Facts) -> Iterator[Finding]:
             text = f"if {node} were lost, nothing on it would fail over before `hamgr fence --confirm {node}`: {why}"
             yield Finding("unfenceable", text, node=node)
     yield from _check_manual(facts, (each for each in serving if each.needs_detach))
+
+
+def check_power_fence(facts: Facts) -> Iterator[Finding]:
+    """A detach from a hung machine may never end, unless the machine is stopped."""
+    judge, exposed = facts.judge, set[str]()
+    for subject in (each for each in facts.subjects if each.node and each.needs_detach and each.volumes):
+        if not (levels := judge.list_power_levels(subject.node)):
+            exposed.update(str(csi_source(pv).get("driver")) for pv in subject.volumes.values())
+        for level in (each for each in levels if each.last_resort):
+            if why := judge.health.explain_failure(judge.config, level, subject.node):
+                text = f"{subject.id} would stay down if the detach from {subject.node} hung: {why}"
+                yield Finding("power-fence-unfit", text, resource=subject.id, node=subject.node)
+    for driver in sorted(exposed.intersection(drivers.CLOUD_TIMEOUTS_S)):
+        remedy = (
+            "With the chart's value powerFence, hamgr does that" if driver in drivers.STOPPABLE else "See the options"
+        )
+        text = (
+            f"if a machine hangs, {driver} may not detach its disks until somebody stops it. {remedy} (docs/clouds.md)"
+        )
+        yield Finding("no-power-fence", text)

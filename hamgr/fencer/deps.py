@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from math import inf
 from typing import Protocol
 
 from hamgr.fencer.devices.device import Device
@@ -14,6 +15,22 @@ from hamgr.fencer.records import FenceRecord, RecordStore, Target
 from hamgr.fencer.topology import FencingConfig
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Obj
+
+
+class MachineFacts:
+    """What the power fence asks the leader, from any thread. These answers are for a cluster without one."""
+
+    def find_machine(self, node: str) -> str:
+        """Return the cloud machine behind a node, or an empty string."""
+        return ""
+
+    def find_overdue_s(self, drivers: Iterable[str]) -> float:
+        """Return after how long the slowest of these drivers is overdue with a detach."""
+        return inf
+
+    def explain_hold(self, record: FenceRecord) -> str:
+        """Return why the fence must not stop its machine now, such as a sign of life. Empty if it may."""
+        return "the power fence is off"
 
 
 @dataclass(frozen=True)
@@ -53,6 +70,7 @@ class FencerDeps:
     confirmed: Callable[[], bool] = lambda: True
     clock: Callable[[], float] = time.monotonic
     stopping: threading.Event = field(default_factory=threading.Event)
+    machines: MachineFacts = field(default_factory=MachineFacts)
 
 
 class Permit(Protocol):
@@ -63,3 +81,17 @@ class Permit(Protocol):
 
     def confirm(self) -> None:
         """By etcd's word: to be asked once, right before something that knows no fencing token is told what to do."""
+
+
+def make_last_look(permit: Permit) -> Callable[[], None]:
+    """Return the check for one call of a device. It asks the store the first time, and only the clock after that."""
+    confirmed = False
+
+    def allowed() -> None:
+        nonlocal confirmed
+        permit.check()
+        if not confirmed:
+            permit.confirm()
+            confirmed = True
+
+    return allowed

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import structlog
 
+from hamgr.api.machines import MachineReport
 from hamgr.fencer.deps import FencerDeps
 from hamgr.fencer.devices.configured import make_devices, verify_devices
 from hamgr.fencer.devices.device import DeviceError
-from hamgr.fencer.devices.health import NO_ANSWER
+from hamgr.fencer.devices.health import NO_ANSWER, UNFIT
+from hamgr.fencer.devices.machines import MachineDevice
 from hamgr.fencer.kube_events import report
+from hamgr.fencer.machine_start import start_machine
 from hamgr.fencer.plan import Plan, plan
-from hamgr.fencer.reasons import Reason
+from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import Confirmation, FenceRecord, NotOurs, Outcome, Phase, Target, new_record
 from hamgr.fencer.runner import Run, Stopped, Superseded
 from hamgr.fencer.topology import FencingConfigError, LevelConfig
@@ -117,13 +120,29 @@ class Fencer:
 
     def device_states(self, name: str, nodes: Iterable[str]) -> dict[str, str]:
         """What a device says of each node: off, on, unknown, or why it cannot say. Switches nothing."""
+        if isinstance(device := self._around.devices[name], MachineDevice):
+            return self._test_machines(device, nodes)
         found = {}
         for node in nodes:
             try:
-                found[node] = self._around.devices[name].state(node)
+                found[node] = device.state(node)
             except DeviceError as error:
                 found[node] = f"{NO_ANSWER}{error}"
         return found
+
+    def _test_machines(self, device: MachineDevice, nodes: Iterable[str]) -> dict[str, str]:
+        machines = {node: self._around.machines.find_machine(node) for node in nodes}
+        reports, found = device.test(list(filter(None, machines.values()))), {}
+        for node, machine in machines.items():
+            report = reports.get(machine) or MachineReport(error=str(reason("no-machine", node=node)))
+            found[node] = f"{UNFIT}{report.error}" if report.error else f"{report.state} ({machine})"
+        return found
+
+    def start_machine(
+        self, records: Sequence[FenceRecord], waited_s: float, allowed: Callable[[], None]
+    ) -> Reason | None:
+        """See `hamgr.fencer.machine_start.start_machine`. Blocks."""
+        return start_machine(self._around, records, waited_s, allowed)
 
     def close(self) -> None:
         """Let go of all fences between two steps (stepping down, or the end); what runs is not waited for."""

@@ -86,10 +86,12 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
 
     The last successful fence of each node stays whatever its age: by it one tells whether the node is back. Nor
     do disks push out that a node was switched off lately: the guard against a loop of fences counts these.
+    The last fence that has yet to start a machine stays too.
     """
     disks = accumulate(len(record.volumes) for record in reversed(ended))
     small = max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks))
     last = {record.target.node: record.id for record in ended if record.fenced_whole_node}
+    owing = {record.target.machine: record.id for record in ended if record.owes_start}
     causes = {record.id: (record.target.node, record.outcome, record.failed_resources) for record in ended}
     too_many, too_large = set(choose_evictions(causes, keep)), set(choose_evictions(causes, small))
 
@@ -98,7 +100,7 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
         counts = is_switched and ended[-1].started_at - record.started_at < _COUNTED_S
         return record.id in last.values() or (record.id not in too_many and (record.id not in too_large or counts))
 
-    return [record.id for record in ended if not stays(record)]
+    return [record.id for record in ended if not stays(record) and record.id not in owing.values()]
 
 
 def records_of(snapshot: Snapshot, unusable: dict[str, str] | None = None) -> list[FenceRecord]:

@@ -25,6 +25,7 @@ from hamgr.kube.parked import PATIENCE_S
 
 MOST_ARRIVALS = 5  # replacements of one protected workload that land on the fenced node despite its taint
 RELEASE_PATIENCE_S = 30.0
+SILENCE_PATIENCE_S = 30.0  # a node is lost before its Lease is old enough for the power fence
 UNPARK_PATIENCE_S = PATIENCE_S
 UNMOUNT_PATIENCE_S = 12.0
 """A living kubelet reports each 10 s. One that mounts the volume for longer is stuck on a disk that it has lost."""
@@ -119,7 +120,7 @@ def next_step(record: FenceRecord, seen: Seen) -> Step:
         return step
     if record.proofs:
         return _advance(record, note=reason(STEPPED_OVER, waiting=str(waiting)))
-    limit = record.level.timeout_s
+    limit = record.timeout_s
     return Fail(reason("timeout", level=str(record.level.level), seconds=limit, waiting=str(waiting)))
 
 
@@ -155,7 +156,7 @@ def after_trouble(record: FenceRecord, seen: Seen, what: Reason) -> Step:
 
 
 def _has_time(record: FenceRecord, seen: Seen) -> bool:
-    return seen.phase_s < RELEASE_PATIENCE_S if record.proofs else seen.level_s < record.level.timeout_s
+    return seen.phase_s < RELEASE_PATIENCE_S if record.proofs else seen.level_s < record.timeout_s
 
 
 def after_failure(record: FenceRecord, why: Reason, at: float) -> FenceRecord:
@@ -173,8 +174,10 @@ def after_failure(record: FenceRecord, why: Reason, at: float) -> FenceRecord:
         return replace(record, outcome=Outcome.FAILED, ended_at=at)
     if record.attempt < level.attempts and why.code not in spec.hopeless:
         return replace(record, attempt=record.attempt + 1)
-    if record.level_index + 1 < len(record.levels):
-        return replace(record, level_index=record.level_index + 1, attempt=1)
+    # A stop helps only against a detach that hangs or would prove nothing.
+    spares_machine = record.last_resort is not None and spec.proves_each_disk and why.code not in spec.hopeless
+    if (index := record.level_index + (2 if spares_machine else 1)) < len(record.levels):
+        return replace(record, level_index=index, attempt=1)
     return replace(record, outcome=Outcome.FAILED, ended_at=at)
 
 
@@ -387,6 +390,8 @@ def _detach_proof(volume: VolumeRef, node: str) -> Proof:
 def _isolate(record: FenceRecord, seen: Seen) -> Step:
     if seen.isolation is None:
         return Act(Effect.POWER_OFF)
+    if seen.isolation.failure is not None and record.level.last_resort and seen.phase_s < SILENCE_PATIENCE_S:
+        return Wait(seen.isolation.failure)
     if seen.isolation.failure is not None:
         return Fail(seen.isolation.failure)
     if seen.isolation.proof is not None:

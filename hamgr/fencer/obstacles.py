@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from hamgr.fencer.drivers import UNSAFE
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.kube.csi_sources import csi_source, may_bypass_csi
 from hamgr.kube.objects import name_of
@@ -68,4 +69,6 @@ def of_driver(volume: Volume, trusted: Collection[str], passive: Collection[str]
     """Return why the driver's word proves nothing. trusted: `fencing.drivers`. passive: with attachRequired: false."""
     if volume.driver in passive:
         return reason("driver-does-not-attach", driver=volume.driver, pv=volume.pv)
+    if volume.driver in UNSAFE and volume.driver not in trusted:
+        return reason("driver-unsafe", driver=volume.driver, pv=volume.pv, why=UNSAFE[volume.driver])
     return None if volume.driver in trusted else reason("driver-not-listed", driver=volume.driver, pv=volume.pv)

@@ -13,8 +13,9 @@ from enum import StrEnum
 from typing import Any, Protocol, TypeVar
 
 from hamgr.api.status import complete
+from hamgr.fencer.drivers import find_detach_timeout_s
 from hamgr.fencer.reasons import Reason
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencer.topology import LevelConfig, follows_driver
 from hamgr.kube.volumes import Volume
 
 T = TypeVar("T")
@@ -168,6 +169,7 @@ class Target:
     only_kills: bool = False  # the node's self-fencing kills pods, and does not reset it
     protected: tuple[Protected, ...] = ()
     ordered: bool = False  # an operator wants it, so protected workloads leave even a node that works
+    machine: str = ""  # the cloud machine behind the node when the fence began (`hamgr.api.machines`)
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,11 +246,26 @@ class FenceRecord:
     confirmation: Confirmation | None = None
     outcome: Outcome = Outcome.PENDING
     ended_at: float = 0.0
+    owes_start: bool = False  # the power fence may have stopped the machine, and has not started it yet
 
     @property
     def level(self) -> LevelConfig:
         """The level that is being tried, or was the last."""
         return self.levels[self.level_index]
+
+    @property
+    def last_resort(self) -> LevelConfig | None:
+        """The level of the power fence, if it is the next one."""
+        return next((each for each in self.levels[self.level_index + 1 :][:1] if each.last_resort), None)
+
+    @property
+    def timeout_s(self) -> float:
+        """The time for this attempt. While the machine is being stopped, the detach is watched for that time too."""
+        if self.phase is not Phase.DETACH:
+            return self.level.timeout_s
+        by_driver_s = find_detach_timeout_s(each.driver for each in self.volumes if each.attachment_uid)
+        own_s = by_driver_s if follows_driver(self.levels, self.level_index) else self.level.timeout_s
+        return own_s + (self.last_resort.timeout_s if self.last_resort and self.owes_start else 0.0)
 
     @property
     def fenced_whole_node(self) -> bool:

@@ -20,6 +20,7 @@ from hamgr.fencer.handover import check_handover
 from hamgr.fencer.level import PlannedFence
 from hamgr.fencer.level_table import spec_of
 from hamgr.fencer.machine import Act, Adopt, Advance, Effect, Fail, Prove, Skip, Step, Wait
+from hamgr.fencer.machine_stop import MachineStop, explain_unstoppable, note_once
 from hamgr.fencer.node_ids import read_node_ids
 from hamgr.fencer.outdated import explain_outdated
 from hamgr.fencer.reasons import Reason, drop_numbers, reason
@@ -66,6 +67,7 @@ class Run:
         self._began = around.clock()
         self._unfit: Reason | None = None
         self._until_detached: Callable[[float], object] = time.sleep
+        self._stop = MachineStop(around, _Permit(self), self._update)
         self._begin_level()
 
     def to_the_end(self) -> FenceRecord:
@@ -78,8 +80,11 @@ class Run:
         if resumed:
             self.record = self._stamped(self.record)
         self._save()
-        while self.record.outcome is Outcome.PENDING:
-            self._one_round()
+        try:
+            while self.record.outcome is Outcome.PENDING:
+                self._one_round()
+        finally:
+            self._stop.withdraw()
         return self.record
 
     def end_superseded(self, by: str) -> None:
@@ -92,7 +97,7 @@ class Run:
         self._level_began = self._phase_began = self._told_at = now
         self._pause_s = FIRST_PAUSE_S
         self._told_waits: set[str] = set()
-        isolation = spec_of(self.record).isolation
+        isolation = None if self.record.level.last_resort else spec_of(self.record).isolation
         self._isolation = isolation.begin(self._around, _Permit(self)) if isolation else None
         self._delayed = self.record.phase is not Phase.INTENT
 
@@ -108,7 +113,8 @@ class Run:
             # Before the look: what goes during it is news.
             self._until_detached = self._around.until_detached(volume.attachment for volume in self.record.volumes)
             seen = self._look()
-            self._take(check_handover(self._around.kube, self.record, machine.next_step(self.record, seen)), seen)
+            step = self._escalate(seen) or machine.next_step(self.record, seen)
+            self._take(check_handover(self._around.kube, self.record, step), seen)
         except (NotOurs, Stopped, Superseded):
             raise
         except WorkloadsHindered as error:
@@ -124,6 +130,34 @@ class Run:
         except Exception as error:
             log.exception("fence_step_failed", fence=self.record.id, phase=self.record.phase)
             self._take_trouble(reason("internal", error=f"{type(error).__name__}: {error}"))
+
+    def _escalate(self, seen: Seen) -> Fail | None:
+        """Have the machine stopped if a detach is overdue. The level goes on until one of the two is proved."""
+        record, node = self.record, self.record.target.node
+        hung = [each for each in record.volumes if each.pv in seen.attachments and seen.attachments[each.pv].leaving]
+        if record.proofs or not hung:
+            return None
+        is_overdue = seen.phase_s >= self._around.machines.find_overdue_s(each.driver for each in hung)
+        if record.reason.code == "stranded" and record.target.pods is not None:
+            # A workload's fence stops no machine. When it times out on a dead node, a fence of that node follows.
+            has_power = any(each.last_resort for each in self._around.config.levels_for(node))
+            if has_power and is_overdue and self._stop.explain_hold(record) is None:
+                waiting = str(reason("waiting-detach", pv=hung[0].pv, node=node, why=""))
+                return Fail(reason("timeout", level=record.level.level, seconds=round(seen.level_s), waiting=waiting))
+        elif record.last_resort and (is_overdue or record.owes_start or seen.level_s >= record.timeout_s):
+            found = self._stop.advance(record)
+            if found.proof is not None:
+                return Fail(reason("detach-overdue", node=node))
+            if found.failure is not None:
+                self._update(note_once(self.record, found.failure))
+        elif record.last_resort:
+            self._stop.explain_hold(record)  # has the kubelet dialed, so that the answer is there in time
+        return None
+
+    def _update(self, record: FenceRecord) -> None:
+        if record != self.record:
+            self.record = record
+            self._save()
 
     def _take_trouble(self, what: Reason) -> None:
         self._take(machine.after_trouble(self.record, self._times(), what))
@@ -153,6 +187,8 @@ class Run:
             unfit=self._unfit,
             kubelet_lives=self._around.kubelet_lives(record.target.node, self._around.clock() - self._began),
         )
+        if record.phase is Phase.ISOLATE and record.level.last_resort:
+            seen = replace(seen, isolation=self._stop.advance(record))
         if record.phase in _LOOKS_AT_PODS:
             seen = replace(seen, pods=self._look_at_pods(record))
         if record.phase in (Phase.DELETE, Phase.DETACH):
@@ -189,6 +225,8 @@ class Run:
             self._unfit = known.failure if known else None
         found = protected.add_protected(self._around.kube, self.record.target, spec_of(self.record), found)
         self.record = observe.merged(self.record, found)
+        if self.record.level.last_resort:
+            self._unfit = self._unfit or explain_unstoppable(self.record)
         for workload, why in found.skipped:
             self.record = self.record.skip(workload, why, time.time())
             if self.record.target.pods is not None:
@@ -293,6 +331,8 @@ class Run:
             self._note(step.note.code, **step.note.data)
         proofs = tuple(self._signed(proof) for proof in step.proofs)
         record = replace(self.record, phase=step.to, proofs=(*self.record.proofs, *proofs))
+        if step.to is Phase.PROVED:
+            self._stop.withdraw()
         if step.to is Phase.DONE:
             record = replace(record, outcome=Outcome.SUCCEEDED, ended_at=time.time())
         self.record = self._stamped(record)

@@ -15,7 +15,7 @@ PHASES: Mapping[str, str] = {
     Phase.CUT: "recorded the pods and volumes; cutting clients off",
     Phase.STOP: "stopping the pod gracefully: its kubelet must confirm the termination",
     Phase.DELETE: "deleting the pod objects",
-    Phase.TAINT: "tainting the node out-of-service, so that Kubernetes releases its volumes",
+    Phase.TAINT: "tainting the node out-of-service if it is NotReady, which releases its volumes",
     Phase.DETACH: "detaching the disks: waiting until their VolumeAttachments are gone",
     Phase.PROVED: "PROVED: the old writer cannot write any more",
     Phase.RELEASE: "releasing the disks for another node",
@@ -88,7 +88,11 @@ def _entered(step: StepTime, record: FenceRecord) -> str:
         return describe_proof(record)
     if step.phase == Phase.DONE and record.skipped:
         return f"done, without {some_of(list(record.skipped))}, which cannot start elsewhere yet"
+    if step.phase == Phase.RECOVER and record.level.action != "reboot":
+        return "leaving the node off for now" if record.level.last_resort else "leaving the node switched off"
     isolation = LEVELS[step.level].isolation if step.level in LEVELS else None
+    if step.phase == Phase.ISOLATE and any(each.last_resort and each.level == step.level for each in record.levels):
+        return "checking whether the cloud has stopped the machine"
     if step.phase == Phase.ISOLATE and isolation is not None:
         return isolation.under_way
     return PHASES.get(step.phase, step.phase)

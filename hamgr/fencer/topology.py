@@ -12,28 +12,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from hamgr.api.machines import AGENT
 from hamgr.cib.durations import parse_ms
 from hamgr.cib.fence_parameters import host_map
+from hamgr.fencer.drivers import CLOUD_TIMEOUTS_S, DEFAULT_TIMEOUT_S, SANDBOX_DRIVER
 
 
 class FencingConfigError(ValueError):
     """The fencing settings are wrong; the message names the setting, what is wrong, and what is allowed."""
 
 
-# Drivers whose ControllerUnpublish detaches at the hypervisor or storage, without the node's help, and for a machine
-# that they do not know either ask the disk (Azure, CBS) or go by the service that runs the machines and refuses to
-# attach a disk twice (EC2, Compute Engine). Not so vSphere and OpenStack, where an unknown machine may run on.
-# What was read in which driver stands in docs/fencing.md ("Trusted drivers").
-DEFAULT_DRIVERS = frozenset(
-    {
-        "com.tencent.cloud.csi.cbs",
-        "disk.csi.azure.com",
-        "disk.sandbox.hamgr.io",
-        "ebs.csi.aws.com",
-        "pd.csi.storage.gke.io",
-    }
-)
-_POWER_TIMEOUTS_S = {"fence_aws": 60, "fence_gce": 60, "fence_azure_arm": 150}
+DEFAULT_DRIVERS = frozenset({*CLOUD_TIMEOUTS_S, SANDBOX_DRIVER})
+POWER_DEVICE = "power-fence"
+_POWER_TIMEOUTS_S = {"fence_aws": 60, "fence_gce": 60, "fence_azure_arm": 150, AGENT: 600}
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,14 +48,18 @@ class LevelConfig:
     """One level of a topology. `timeout_s` is for one attempt; `devices` (level node) must all say that it is off.
 
     action: `off` leaves the node off, `reboot` switches it on again after the proof.
+    last_resort: the level of the power fence, which stops only a silent node (`hamgr.fencer.machine_stop`).
+    pins_default: the cluster file asks for the default timeout, so no driver's timeout replaces it.
     """
 
     level: str
     devices: tuple[str, ...] = ()
-    timeout_s: float = 60.0
+    timeout_s: float = DEFAULT_TIMEOUT_S
     attempts: int = 1
     delay: Delay = field(default_factory=Delay)
     action: str = "off"
+    last_resort: bool = False
+    pins_default: bool = False
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> LevelConfig:
@@ -76,7 +71,16 @@ class LevelConfig:
             int(value.get("attempts", 1)),
             Delay(**(value.get("delay") or {})),
             str(value.get("action", "off")),
+            bool(value.get("last_resort")),
+            bool(value.get("pins_default")),
         )
+
+
+def follows_driver(levels: Sequence[LevelConfig], index: int) -> bool:
+    """Return whether a level waits for a detach as long as its driver may need. It does not if that delays another."""
+    level = levels[index]
+    is_unset = level.level == "volume" and level.timeout_s == DEFAULT_TIMEOUT_S and not level.pins_default
+    return is_unset and all(each.last_resort or each.level == "manual" for each in levels[index + 1 :])
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +153,16 @@ class TopologyEntry:
 
 
 DEFAULT_LEVELS = (LevelConfig("volume"),)
+POWER_LEVEL = LevelConfig("node", (POWER_DEVICE,), timeout_s=600.0, last_resort=True)
+
+
+def _add_power_level(levels: tuple[LevelConfig, ...]) -> tuple[LevelConfig, ...]:
+    """Put it in place of a level `node` without a device, or else after `volume`. Other devices take precedence."""
+    names = [each.level for each in levels]
+    if "node" in names or "volume" not in names:
+        return tuple(POWER_LEVEL if each.level == "node" and not each.devices else each for each in levels)
+    at = names.index("volume") + 1
+    return (*levels[:at], POWER_LEVEL, *levels[at:])
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,13 +174,15 @@ class FencingConfig:
     drivers: frozenset[str] = DEFAULT_DRIVERS
     watchdog_margin_s: float = 2.0
     secrets_namespace: str = "default"  # where `secret/NAME` of a device is
+    has_power_fence: bool = False  # then `devices` has POWER_DEVICE
     _levels: dict[str, tuple[LevelConfig, ...]] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     def levels_for(self, node: str) -> tuple[LevelConfig, ...]:
         """The levels to try for a node, in order."""
         if node not in self._levels:
             matching = (entry.levels for entry in self.topology if fnmatch.fnmatchcase(node, entry.nodes))
-            self._levels[node] = next(matching, DEFAULT_LEVELS)
+            levels = next(matching, DEFAULT_LEVELS)
+            self._levels[node] = _add_power_level(levels) if self.has_power_fence else levels
         return self._levels[node]
 
     def levels_named(self, node: str, level: str) -> tuple[LevelConfig, ...]:

@@ -63,6 +63,29 @@ def test_helm_and_kubernetes_accept_it(values):
                 kubernetes_validate.validate(each, version, strict=True)
 
 
+@pytest.mark.parametrize(("profile", "kind"), [("etcd", "DaemonSet"), ("light", "Deployment")])
+@pytest.mark.parametrize(
+    ("value", "annotation"),
+    [
+        (None, ""),
+        ("secret/keys", ""),
+        ("arn:aws:iam::123456789012:role/hamgr", "eks.amazonaws.com/role-arn"),
+        ("qcs::cam::uin/100:roleName/hamgr", "tke.cloud.tencent.com/role-arn"),
+    ],
+)
+def test_power_fence_annotates_the_account_or_mounts_the_secret(profile, kind, value, annotation, tmp_path):
+    objects, notes = rendered({"profile": profile, "powerFence": value})
+    (tmp_path / "hamgrd.yaml").write_text(one(objects, "ConfigMap", "hamgr")["data"]["hamgrd.yaml"])
+    section = load_settings(tmp_path / "hamgrd.yaml").power_fence
+    assert section.enabled == ("erase local disks" in notes) == bool(value)
+    annotations = one(objects, "ServiceAccount", "hamgrd")["metadata"].get("annotations", {})
+    assert annotations[annotation] == value if annotation else not annotations
+    pod = one(objects, kind, "hamgr")["spec"]["template"]["spec"]
+    secrets = {each["name"]: each["secret"]["secretName"] for each in pod["volumes"] if "secret" in each}
+    mounts = {each["mountPath"]: secrets.get(each["name"]) for each in pod["containers"][0]["volumeMounts"]}
+    assert mounts.get(section.params.get("credentials_path")) == ("keys" if value == "secret/keys" else None)
+
+
 def test_the_chart_has_no_symbolic_link_for_helm_to_warn_about():
     assert [path for path in (CONFIG / "chart").rglob("*") if path.is_symlink()] == []
 
@@ -70,6 +93,7 @@ def test_the_chart_has_no_symbolic_link_for_helm_to_warn_about():
 @pytest.mark.parametrize(
     ("values", "remedy"),
     [
+        ({"powerFence": True}, "powerFence must be secret/NAME"),
         ({"profile": "lite"}, "choose etcd or light"),
         ({"profile": "light", "replicas": 11}, "replicas must be between 2 and 10"),
         ({"profile": "light", "settings": {"self-fencing": "kill"}}, "need etcd and the host"),

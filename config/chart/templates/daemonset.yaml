@@ -30,6 +30,10 @@ spec:
         app.kubernetes.io/component: hamgrd
       annotations:
         checksum/settings: {{ include (print $.Template.BasePath "/settings.yaml") . | sha256sum }}
+        {{- with .Values.powerFence }}
+        # A pod gets its cloud role when it is created.
+        checksum/power-fence: {{ toString . | sha256sum }}
+        {{- end }}
     spec:
       serviceAccountName: hamgrd
       priorityClassName: {{ .Values.priorityClassName | default (include "hamgr.priorityClass" .) }}
@@ -114,6 +118,9 @@ spec:
             - {name: kubelet, mountPath: /var/lib/kubelet, readOnly: true, mountPropagation: HostToContainer}
             {{- end }}
             - {name: tmp, mountPath: /tmp}
+            {{- if eq (include "hamgr.powerFence" .) "secret" }}
+            - {name: power-fence, mountPath: /etc/hamgr-power-fence, readOnly: true}
+            {{- end }}
             {{- if and .Values.nodeBootId (not $light) }}
             - {name: boot-id, mountPath: /node/boot_id, readOnly: true}
             {{- end }}
@@ -125,6 +132,11 @@ spec:
         {{- end }}
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 64Mi}
+        {{- if eq (include "hamgr.powerFence" .) "secret" }}
+        # Optional: without the Secret, hamgrd still fails over, and its status says what is missing.
+        - name: power-fence
+          secret: {secretName: {{ trimPrefix "secret/" .Values.powerFence | quote }}, optional: true, defaultMode: 0440}
+        {{- end }}
         {{- if and .Values.nodeBootId (not $light) }}
         - name: boot-id
           hostPath: {path: /proc/sys/kernel/random/boot_id, type: File}

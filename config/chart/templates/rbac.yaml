@@ -1,4 +1,4 @@
-{{ include "hamgr.manifests" (list . "files/rbac.yaml") }}
+{{ include "hamgr.manifests" (list . "files/rbac.yaml") | list . | include "hamgr.withCloudRole" }}
 {{- if .Values.snapshots }}
 {{ include "hamgr.manifests" (list . "files/rbac-snapshots.yaml") }}
 {{- end }}

@@ -8,6 +8,10 @@
 {{- $_ := set $own "etcd" (dict "endpoints" $endpoints "ca" "etcd/ca.crt" "cert" "etcd/tls.crt" "key" "etcd/tls.key") }}
 {{- if .Values.nodeBootId }}{{ $_ := set $own "boot-id-file" "/node/boot_id" }}{{ end }}
 {{- end }}
+{{- with include "hamgr.powerFence" . }}
+{{- $params := ternary (dict "credentials_path" "/etc/hamgr-power-fence") dict (eq . "secret") }}
+{{- $_ := set $own "power-fence" (dict "enabled" true "params" $params) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

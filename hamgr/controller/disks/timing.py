@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from hamgr.api.status import Finding
+from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.cluster.pod_specs import claims_used
-from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, estimate_times
+from hamgr.cluster.storage_times import ATTACH, DETACH, DiskTimes, add_sample, estimate_times, find_overdue_s
 from hamgr.controller.disks.workloads import Workloads
 from hamgr.controller.parts import Parts
 from hamgr.kube.cache import Cache
@@ -25,6 +26,7 @@ class DiskTiming:
         self._cache = cache
         self._workloads = workloads
         self._begun: dict[str, tuple[str, float]] = {}  # by UID: the operation, and when it began
+        self._slow_at: dict[str, float] = {}  # by driver: when its last detach from a live node ended, if overdue
         self._claims = Memo[dict[str, list[tuple[str, str]]]]()
 
     def note_change(self, change: str, attachment: Obj, old: Obj | None) -> None:
@@ -44,7 +46,18 @@ class DiskTiming:
         begun, at = self._begun.pop(uid_of(attachment), ("", 0.0))
         if begun == operation and (driver := (attachment.get("spec") or {}).get("attacher")):
             state, took_ms = self._parts.cluster_state, round((self._parts.clock() - at) * 1000)
-            state.set_storage_samples(add_sample(state.storage_samples, driver, operation, took_ms))
+            if operation == ATTACH or not self._note_hang(driver, attachment_of(attachment).node, at):
+                state.set_storage_samples(add_sample(state.storage_samples, driver, operation, took_ms))
+
+    def _note_hang(self, driver: str, node: str, began: float) -> bool:
+        """Return whether a detach has hung. If one after another is overdue on live nodes, the storage is slow."""
+        state, now = self._parts.cluster_state, self._parts.clock()
+        if now - began < find_overdue_s(state.storage_samples, driver):
+            self._slow_at.pop(driver, None)
+            return False
+        if state.memberships.get(node) in (MembershipState.LOST, MembershipState.FENCED):
+            return True
+        return began < self._slow_at.setdefault(driver, now)
 
     def estimate(self) -> Mapping[str, DiskTimes]:
         """Return the times of each instance's slowest disk."""

@@ -16,6 +16,7 @@ from hamgr.cluster.fence_levels import fencing_config
 from hamgr.clusterfile.fencing import Fencing, open_secrets
 from hamgr.controller.fencing.cleanup import FenceCleanup
 from hamgr.controller.fencing.device_watch import DeviceWatch
+from hamgr.controller.fencing.machine_starts import MachineStarts
 from hamgr.controller.nodes.rejoin import Rejoin
 from hamgr.fencer.devices.cloud import CLOUD
 from hamgr.fencer.devices.health import DeviceHealth
@@ -57,6 +58,10 @@ class FencerPort(Protocol):
 
     def device_states(self, name: str, nodes: Iterable[str]) -> dict[str, str]: ...
 
+    def start_machine(
+        self, records: Sequence[FenceRecord], waited_s: float, allowed: Callable[[], None]
+    ) -> Reason | None: ...
+
     def close(self) -> None: ...
 
 
@@ -95,6 +100,8 @@ class Fences:
         boots: Callable[[str], Iterable[str]],
         rejoin: Rejoin,
         fence_cleanup: FenceCleanup,
+        power_fence: Mapping[str, str] | None = None,
+        starts: MachineStarts | None = None,
     ) -> None:
         """Take over earlier leaders' records, and go on with the fences among them that have not ended.
 
@@ -102,7 +109,10 @@ class Fences:
         describe: the node as a target, with its claims, boot id and self-fencing bound.
         boots: the boots that a node is seen in now, by its hamgrd and by its kubelet.
         rejoin: finds out whether a fenced node is back. fence_cleanup: goes on with what a fence has left there.
+        power_fence: as in `ControllerSettings`.
         """
+        self._power_fence = power_fence
+        self.starts = starts or MachineStarts()
         self._make_fencer = make_fencer
         self._fencers: list[FencerPort] = []
         self._rejoin = rejoin
@@ -120,7 +130,7 @@ class Fences:
 
     def configure(self, fencing: Fencing, nodes: Mapping[str, Mapping[str, str]], namespace: str = "default") -> None:
         """Take over the cluster file's levels and devices. nodes: name to node attributes; namespace: of Secrets."""
-        config, self._unusable = fencing_config(fencing, nodes, namespace)
+        config, self._unusable = fencing_config(fencing, nodes, namespace, self._power_fence)
         self._nodes = tuple(nodes)
         if config != self._config or not self._fencers:
             self._config = config
@@ -164,6 +174,10 @@ class Fences:
         """Have the devices monitored, every few minutes."""
         if self._device_watch is not None:
             self._device_watch.look()
+
+    def start_stopped_machines(self) -> None:
+        if self._fencers and any(record.owes_start for record in self._records.values()):
+            self.starts.advance(self.records, self._fencer.start_machine)
 
     def device_troubles(self) -> tuple[str, ...]:
         """What is wrong with devices, as sentences."""
@@ -248,9 +262,11 @@ class Fences:
         for record in self.running_of(node):
             if levels in ((), record.levels):
                 return record
+        target = replace(self._describe(node), ordered=why.code in ("operator", "operator-anyway"))
+        if levels and levels[0].last_resort and not (target.ordered or any(p.unprovable for p in target.protected)):
+            return self.fence_node(node, why, by, (), delay_s)  # with level volume, because the detach may still win
         first, *others = levels or self._config.levels_for(node)
         first = replace(first, delay=replace(first.delay, priority_s=delay_s))
-        target = replace(self._describe(node), ordered=why.code in ("operator", "operator-anyway"))
         record = self._fencer.fence(target, why, by, (first, *others))
         self._records[record.id] = record
         return record
@@ -288,6 +304,8 @@ class Fences:
     def _usual(self, target: Target) -> tuple[LevelConfig, ...]:
         """The node's levels; for a pod on a node that is alive, an orderly stop is tried before them."""
         usual = self._config.levels_for(target.node)
+        if target.pods is not None:
+            usual = tuple(each for each in usual if not each.last_resort) or usual
         return (LevelConfig(stop.LEVEL.name), *usual) if target.alive and target.pods is not None else usual
 
     def levels(self, node: str, name: str) -> tuple[LevelConfig, ...]:

@@ -120,5 +120,5 @@ def _list_past(records: Iterable[FenceRecord], now: float) -> list[PastFence]:
 def _past(record: FenceRecord, now: float) -> PastFence:
     failed = record.outcome is Outcome.FAILED
     over_s = max(0.0, now - record.ended_at)
-    switched = spec_of(record).proves_node_off
+    switched = spec_of(record).proves_node_off or any(step.code == "machine-started" for step in record.steps)
     return PastFence(record.target.node, now - record.started_at, failed, over_s, switched, record.is_harmless)

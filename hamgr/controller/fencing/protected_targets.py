@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from hamgr.cib.model import Cib
@@ -16,12 +17,18 @@ from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability
 
 
-def make_judge(cache: Cache, file: ClusterFile, cib: Cib, catalog: Catalog | None = None) -> Fenceability:
+def make_judge(
+    cache: Cache,
+    file: ClusterFile,
+    cib: Cib,
+    catalog: Catalog | None = None,
+    power_fence: Mapping[str, str] | None = None,
+) -> Fenceability:
     """Return the judge for a cluster file, which need not be applied."""
     nodes = {node.name: attributes_of(node) for node in cib.nodes}
     return Fenceability(
         cache,
-        fencing_config(file.fencing, nodes)[0],
+        fencing_config(file.fencing, nodes, power_fence=power_fence)[0],
         tuple(nodes),
         admits_any_node=file.admits_any_node,
         list_claim_users=catalog.list_claim_users if catalog else list,
@@ -32,7 +39,7 @@ def make_current_judge(parts: Parts, cache: Cache) -> Fenceability:
     cluster = parts.cluster
     assert cluster.file is not None
     down = [node for node in cluster.nodes if parts.cluster_state.membership(node) not in UP]
-    judge = make_judge(cache, cluster.file, cluster.cib(), parts.catalog)
+    judge = make_judge(cache, cluster.file, cluster.cib(), parts.catalog, parts.settings.power_fence)
     return replace(judge, nodes=cluster.nodes, down=down, rehearsed=parts.rehearsed)
 
 

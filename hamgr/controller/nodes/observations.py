@@ -260,6 +260,21 @@ class NodeObservations:
             age_s = self._leases.previous_age_s(node)
         return age_s < min(within_s, self.seen_for_s()) or (contact is not None and contact.answers)
 
+    def explain_life(self, node: str) -> str:
+        """Return why the node may be alive; empty if its hamgrd, Lease and kubelet are all silent. From any thread."""
+        dialed = self.node_object(node) or self._recall_deleted(node)
+        if dialed is not None and self._kubelets is not None and kube_nodes.internal_address(dialed):
+            if (contact := self._kubelets.look(dialed)) is None:
+                return "its kubelet has not been asked yet"
+            if contact.answers:
+                return "its kubelet answers"
+        beat_s = None if self._notice is None else self._notice.lived_s_ago(node)
+        if node in self.members or (beat_s is not None and beat_s < _SILENT_S):
+            return "its hamgrd was heard a moment ago"
+        if self.renewed_within(node, _SILENT_S) or self.seen_for_s() < _SILENT_S:
+            return f"its Lease has not been silent for {_SILENT_S:g} s"
+        return "no node renews its Lease" if self.no_kubelet_is_heard() else ""
+
     def is_outlived(self, node: str, down_since: float) -> bool:
         """Whether the member key of a node that is down since then is only there because its lease still runs: its
         hamgrd was heard before, and was not since. A key that stays longer than that is renewed."""

@@ -196,6 +196,8 @@ def _is_wait(code: str) -> bool:
 
 def _is_stalled(record: FenceRecord, now: float) -> bool:
     """Whether the fence of a node has not come to its detaches in time."""
+    if any(step.phase == Phase.DETACH for step in record.steps):  # at an earlier level
+        return False
     began = next((step.at for step in record.steps if step.phase == Phase.CUT), now)
     return record.target.pods is None and record.phase in (Phase.CUT, Phase.DELETE) and now - began > _STALLED_S
 

@@ -44,7 +44,7 @@ from hamgr.fencer.level_table import LEVELS, cluster_file_levels
 from hamgr.fencer.plan import Plan
 from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import Confirmation
-from hamgr.fencer.topology import LevelConfig
+from hamgr.fencer.topology import LevelConfig, follows_driver
 from hamgr.fencer.unfence import unfence_by_order
 from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
@@ -288,7 +288,8 @@ class RequestHandlers:
         nodes = []
         for name in self._nodes():
             promise = self._observations.promise(name)
-            levels = tuple(_level_answer(level) for level in self._fences.config.levels_for(name))
+            own = self._fences.config.levels_for(name)
+            levels = tuple(_level_answer(level, follows_driver(own, at)) for at, level in enumerate(own))
             nodes.append(api.NodeLevels(name, levels, promise.self_fence if promise else None))
         return api.Topology(tuple(nodes))
 
@@ -616,7 +617,7 @@ def _uses(levels: Iterable[LevelConfig], device: str) -> bool:
     return any(device in level.devices for level in levels)
 
 
-def _level_answer(level: LevelConfig) -> api.TopologyLevel:
+def _level_answer(level: LevelConfig, by_driver: bool) -> api.TopologyLevel:
     return api.TopologyLevel(
         level=str(level.level),
         devices=tuple(level.devices),
@@ -625,6 +626,7 @@ def _level_answer(level: LevelConfig) -> api.TopologyLevel:
         delay_s=level.delay.base_s,
         random_delay_s=level.delay.random_s,
         action=level.action,
+        follows_driver=by_driver,
     )
 
 

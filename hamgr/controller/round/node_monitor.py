@@ -50,6 +50,7 @@ class NodeMonitor:
         returning = [name for name in fenced if self.shows_life(name)]
         self._fences.look_for_returns(returning)
         self._fences.go_on_with_leftovers(fenced)
+        self._fences.start_stopped_machines()
         cleared = {name for name in returning if self._fences.cleared(name)}
         observations = {name: self._view(name, voters, cleared=name in cleared) for name in names}
         limits = Limits(self._lease_age_s, settled=self._settled(), seen_for_s=self._observations.seen_for_s())

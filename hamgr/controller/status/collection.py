@@ -30,6 +30,7 @@ class LeaderView:
     down: Collection[str]
     lent: Mapping[Source, Obj]
     health: LevelHealth
+    power_fence: Mapping[str, str] | None = None
 
     @classmethod
     def take(cls, parts: Parts, deps: ControllerDeps, background: Background) -> LeaderView:
@@ -49,7 +50,7 @@ class LeaderView:
             closed_kubelets=parts.observations.list_closed_kubelets(),
         )
         down = frozenset(node for node in parts.cluster.nodes if parts.cluster_state.membership(node) not in UP)
-        return cls(deps, daemons, down, background.workloads.known(), assess_levels(parts))
+        return cls(deps, daemons, down, background.workloads.known(), assess_levels(parts), parts.settings.power_fence)
 
     def collect_facts(self, file: ClusterFile, cib: Cib, survey: Survey) -> Facts:
         """Add the watch cache, which there must be."""
@@ -59,7 +60,7 @@ class LeaderView:
             **vars(self.daemons),
             file=file,
             cib=cib,
-            judge=replace(make_judge(cache, file, cib, catalog), down=self.down, health=self.health),
+            judge=replace(make_judge(cache, file, cib, catalog, self.power_fence), down=self.down, health=self.health),
             workloads=self.lent,
             survey=survey,
             protected_workloads=catalog.list_workloads() if catalog else (),

@@ -402,6 +402,7 @@ class Reporter:
             yield Finding("fence-device", text)
         yield from () if idle else report_unfenceable_hosts(self._parts, self._fences.config)
         yield from self._fence_cleanup()
+        yield from self._fences.starts.report(self._fences.records)
         yield from self._kept_back()
         yield from self._nodes_that_leave()
         yield from self._nodes_that_do_not_fence_themselves()

@@ -126,6 +126,11 @@ class AgentDevice:
 
     def _ask(self, action: str, given: Mapping[str, str], allowed: Callable[[], None] = always) -> tuple[int, str]:
         """Exit code and output, or, when it is not 0, the agent's complaint. Raises DeviceError."""
+        code, out, complaint = self._call(action, given, allowed)
+        return code, out if code == 0 else complaint
+
+    def _call(self, action: str, given: Mapping[str, str], allowed: Callable[[], None]) -> tuple[int, str, str]:
+        """Return the exit code, the output, and the complaint of an agent that has failed. Raises DeviceError."""
         try:
             program = self._programs.find(self.config.agent)
         except NotAllowed as error:
@@ -142,7 +147,7 @@ class AgentDevice:
             raise DeviceError(f"{action} timed out after {self.config.timeout_s:g} s") from None
         except OSError as error:
             raise DeviceError(f"{self.config.agent} cannot be run: {error.strerror}") from None
-        return code, out if code == 0 else _complaint(err or out, action, code, self._secrets(given))
+        return code, out, "" if code == 0 else _complaint(err or out, action, code, self._secrets(given))
 
     def _secrets(self, given: Mapping[str, str]) -> set[str]:
         """Values that no log may show: all that are kept elsewhere, and whatever is called a password or a key."""

@@ -9,10 +9,11 @@ from hamgr.cib.fence_parameters import why_roots
 from hamgr.fencer.devices.agent_device import AgentDevice
 from hamgr.fencer.devices.cloud import CLOUD, CloudDevice
 from hamgr.fencer.devices.device import Device, DeviceError
+from hamgr.fencer.devices.machines import MachineDevice
 from hamgr.fencer.devices.metadata import check_parameters, plug_parameter
 from hamgr.fencer.devices.programs import NotAllowed, Programs
 from hamgr.fencer.devices.provider_ids import ProviderPlugs
-from hamgr.fencer.topology import DeviceConfig, FencingConfig, FencingConfigError
+from hamgr.fencer.topology import POWER_DEVICE, DeviceConfig, FencingConfig, FencingConfigError
 from hamgr.kube.errors import KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET
@@ -25,12 +26,14 @@ def make_devices(config: FencingConfig, kube: Kube, namespace: str, programs: Pr
         kind, _, name = source.partition("/")
         return _secret(kube, namespace, name) if kind == "secret" else _file(source.removeprefix("file:"), programs)
 
-    return {
-        name: CloudDevice(device, kube)
-        if device.agent == CLOUD
-        else AgentDevice(device, read_more, programs, ProviderPlugs(kube, device.agent).find_plug)
-        for name, device in config.devices.items()
-    }
+    def make(device: DeviceConfig) -> Device:
+        if config.has_power_fence and device.name == POWER_DEVICE:
+            return MachineDevice(device)
+        if device.agent == CLOUD:
+            return CloudDevice(device, kube)
+        return AgentDevice(device, read_more, programs, ProviderPlugs(kube, device.agent).find_plug)
+
+    return {name: make(device) for name, device in config.devices.items()}
 
 
 def verify_devices(devices: Iterable[Device]) -> None:

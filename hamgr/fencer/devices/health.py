@@ -9,6 +9,8 @@ from hamgr.fencer.topology import DeviceConfig
 
 NO_ANSWER = "no answer: "
 """Begins the state of a node that the device could not report."""
+UNFIT = "cannot be stopped: "
+"""Begins the state of a node whose machine the power fence cannot find, or may not stop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,9 +24,10 @@ class DeviceHealth:
     def explain_trouble(self, node: str = "") -> str:
         """Return why it could not fence the node, or without a node, any of them. Empty if it could."""
         asked = [node] if node else list(self.states)
-        silent = [each for each in asked if self.states.get(each, "").startswith(NO_ANSWER)]
+        silent = [each for each in asked if self.states.get(each, "").startswith((NO_ANSWER, UNFIT))]
         if self.trouble or not silent:
             return self.trouble
-        error = self.states[silent[0]].removeprefix(NO_ANSWER)
+        state = self.states[silent[0]]
+        what, error = "fence" if state.startswith(UNFIT) else "report the state of", state.partition(": ")[2]
         more = f" and {len(silent) - 1} more" if len(silent) > 1 else ""
-        return f"fence device {self.config.name} cannot report the state of {silent[0]}{more}: {error}"
+        return f"fence device {self.config.name} cannot {what} {silent[0]}{more}: {error}"

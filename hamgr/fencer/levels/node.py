@@ -6,9 +6,9 @@ A device that only proves (the cloud controller's shutdown taint) is asked until
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
-from hamgr.fencer.deps import Permit
+from hamgr.fencer.deps import Permit, make_last_look
 from hamgr.fencer.devices.device import Device, DeviceError
 from hamgr.fencer.level import ISOLATE_FIRST, IsolationSpec, LevelSpec, PlannedFence
 from hamgr.fencer.reasons import Reason, reason
@@ -51,19 +51,7 @@ class SwitchedOff:
     def power_on(self, record: FenceRecord) -> None:
         """Switch the node on by every device that acts. Raises DeviceError."""
         for name in reversed(record.level.devices):
-            self._devices[name].on(record.target.node, self._last_look())
-
-    def _last_look(self) -> Callable[[], None]:
-        confirmed = False
-
-        def allowed() -> None:
-            nonlocal confirmed
-            self._permit.check()
-            if not confirmed:
-                self._permit.confirm()
-                confirmed = True
-
-        return allowed
+            self._devices[name].on(record.target.node, make_last_look(self._permit))
 
     def _missing(self, record: FenceRecord) -> Reason | None:
         if not record.level.devices:
@@ -76,7 +64,7 @@ class SwitchedOff:
         if not device.acts:
             return None
         try:
-            device.off(node, self._last_look())
+            device.off(node, make_last_look(self._permit))
             state = device.state(node)
         except DeviceError as error:
             return reason("device-failed", device=name, node=node, error=str(error))
@@ -112,6 +100,11 @@ def _unfit(fence: PlannedFence) -> Reason | None:
 
 
 def _planned(fence: PlannedFence) -> str:
+    if fence.level.last_resort:
+        return (
+            f"have the cloud stop the machine of {fence.target.node}, if it is silent or you have named this level. "
+            "That can erase its local disks. It is started again once the released disks have left"
+        )
     return (
         f"switch node {fence.target.node} off by {', '.join(fence.level.devices) or 'a device'} and read its state back"
     )
@@ -138,6 +131,19 @@ LEVEL = LevelSpec(
         "device-failed": "fence device {device} failed for node {node}: {error}",
         "device-unproved": "fence device {device} does not confirm that node {node} is off (it says {state})",
         "waiting-device": "waiting for fence device {device}",
+        "no-machine": "Node {node} is gone, or its spec.providerID names no machine of AWS or Tencent Cloud",
+        "stop-held": "the power fence does not stop the machine of {node}: {why}",
+        "stop-requested": "asking the cloud to stop machine {machine}; a stop can erase its local disks, and its node "
+        "group may replace it",
+        "stop-unconfirmed": "the cloud has not stopped machine {machine}: {error}",
+        "stopped-before": "machine {machine} was stopped before this fence, which therefore does not start it",
+        "waiting-stop": "waiting for the cloud to report machine {machine} as stopped",
+        "start-awaits-disk": "machine {machine} stays off until {pv} is detached from it",
+        "start-awaits-stop": "machine {machine} is still running; hamgr starts it if the stop takes effect",
+        "start-failed": "machine {machine} could not be started, and hamgr keeps trying: {error}",
+        "machine-started": "started machine {machine} again",
+        "machine-runs": "machine {machine} is {state}, and needs no start",
+        "not-started": "hamgr does not start machine {machine}: {why}",
     },
     hopeless=frozenset({"no-device", "unknown-device"}),
 )

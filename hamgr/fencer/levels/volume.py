@@ -42,6 +42,9 @@ LEVEL = LevelSpec(
         "writes: move the data to a class with data-cache-mode: writethrough",
         "driver-not-listed": "CSI driver {driver} of volume {pv} is not known to detach at the storage: if it does, "
         "add it to fencing.drivers; if not, use level node, watchdog or manual",
+        "driver-unsafe": "a detach by CSI driver {driver} does not prove that {pv} is no longer written: {why}. Use "
+        "level node, watchdog or manual",
+        "detach-overdue": "the detach from {node} is overdue, and its machine is off",
         "driver-does-not-attach": (
             "CSI driver {driver} of volume {pv} has attachRequired: false, so the volume cannot be fenced by a "
             "detach: use level node, watchdog or manual"
@@ -49,7 +52,9 @@ LEVEL = LevelSpec(
     },
     hopeless=frozenset(
         {
+            "detach-overdue",
             "driver-not-listed",
+            "driver-unsafe",
             "driver-does-not-attach",
             "volume-unprovable",
             "foreign-pod",

@@ -145,3 +145,16 @@ def test_the_loop_learns_when_the_wait_for_a_silent_node_ends():
     world.lose(node)
     world.advance()
     assert world.leader.node_monitor.silent_nodes.due_at == pytest.approx(world.time + 4.5)
+
+
+@pytest.mark.parametrize(
+    ("is_lost", "detaches_s", "learned_s"), [(True, [137, 137], 5), (False, [137], 5), (False, [45, 45], 45)]
+)
+def test_an_overdue_detach_is_learned_only_if_it_repeats_on_a_live_node(is_lost, detaches_s, learned_s):
+    world, *_ = serve()
+    if is_lost:
+        time_until_fence(world, "n1")
+    for detach_s in detaches_s:
+        move_disk(world, detach_s, 5)
+    (times,) = set(world.leader.disks.timing.estimate().values())
+    assert times.detach_ms == learned_s * 1000

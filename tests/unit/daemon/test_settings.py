@@ -172,6 +172,8 @@ OTHERS = {
     "self-fence.find": ["mounts"],
     "self-fence.watchdog-device": "/dev/other",
     "self-fence.state-dir": "/other",
+    "power-fence.enabled": True,
+    "power-fence.params": {"region": "other"},
     "fence-agents.directories": ["/other"],
     "fence-agents.programs": ["/other/switch"],
     "fence-agents.parameter-files": "/other",
@@ -245,6 +247,7 @@ def test_every_setting_reaches_something(tmp_path: Path, key: str) -> None:
         assert any(re.search(rf"\b{re.escape(attribute)}\b", source.read_text()) for source in sources)
         return
     extra = {"self-fencing": "watchdog"} if key.startswith("self-fence.watchdog") else {}
+    extra |= {"power-fence.enabled": True} if key == "power-fence.params" else {}
     before = built(tmp_path, extra)
     assert built(tmp_path, {**extra, key: OTHERS.get(key, "7s")}) != before
 

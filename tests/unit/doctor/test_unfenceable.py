@@ -9,8 +9,13 @@ from unittest.mock import patch
 import pytest
 from fixtures.bound_claims import make_bound_claim, refer_to
 
+from hamgr.api.verdict import judge as judge_findings
+from hamgr.cluster.fence_levels import fencing_config
+from hamgr.clusterfile.fencing import Fencing
 from hamgr.doctor import fencing
 from hamgr.doctor.subject import Subject
+from hamgr.fencer.devices.health import UNFIT, DeviceHealth
+from hamgr.fencer.provable import LevelHealth
 from hamgr.fencer.topology import DeviceConfig, FencingConfig, LevelConfig, TopologyEntry
 from hamgr.kube.cache import Cache
 from hamgr.kube.objects import POD, PV, PVC, Kind, Obj
@@ -107,3 +112,21 @@ def test_a_trusted_driver_has_to_have_attached_the_disk_and_to_guard_that() -> N
     assert "carries no finalizer of the CSI attacher" in told(objects)
     objects.attachment = None
     assert "has attachRequired: false" in told(objects)
+
+
+@pytest.mark.parametrize(
+    ("pv", "power_fence", "denied", "codes", "answer"),
+    [
+        (TRUSTED, None, "", ["no-power-fence"], "yes"),
+        (NFS, None, "", [], "yes"),
+        (TRUSTED, {}, "n2", [], "yes"),
+        (TRUSTED, {}, "n1", ["power-fence-unfit"], "unsure"),
+    ],
+)
+def test_a_missing_power_fence_is_a_notice_and_a_broken_one_changes_the_verdict(pv, power_fence, denied, codes, answer):
+    objects, (config, _) = Objects(pv, CLAIM), fencing_config(Fencing(), {"n1": {}}, power_fence=power_fence)
+    tested = {name: DeviceHealth(each, states={denied: f"{UNFIT}denied"}) for name, each in config.devices.items()}
+    subject = Subject("db", objects.pod, {"data": objects.pv}, (POD, objects.pod))
+    facts = SimpleNamespace(judge=Fenceability(objects, config, (), health=LevelHealth(tested)), subjects=[subject])
+    found = list(fencing.check_power_fence(facts))
+    assert ([each.code for each in found], judge_findings(found).answer) == (codes, answer)

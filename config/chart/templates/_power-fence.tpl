@@ -1,0 +1,20 @@
+{{/* What the value powerFence names: secret, aws or tencent. Empty if it is off. */}}
+{{- define "hamgr.powerFence" -}}
+{{- $value := toString (.Values.powerFence | default "") }}
+{{- if regexMatch "^secret/[a-z0-9][-.a-z0-9]*$" $value }}secret
+{{- else if regexMatch "^arn:aws[-a-z]*:iam::[0-9]+:role/.+$" $value }}aws
+{{- else if regexMatch "^qcs::cam::uin/[0-9]+:role(Name)?/.+$" $value }}tencent
+{{- else if $value }}
+{{- fail "powerFence must be secret/NAME, arn:aws:iam::ACCOUNT:role/NAME or qcs::cam::uin/ACCOUNT:roleName/NAME (docs/clouds.md)" }}
+{{- end }}
+{{- end }}
+
+{{/* Manifests, with the cloud role of powerFence on their ServiceAccount. Arguments: the root context, and the text. */}}
+{{- define "hamgr.withCloudRole" -}}
+{{- $root := index . 0 }}
+{{- $aws := dict "eks.amazonaws.com/role-arn" $root.Values.powerFence }}
+{{- $tencent := dict "tke.cloud.tencent.com/role-arn" $root.Values.powerFence "tke.cloud.tencent.com/audience" "sts.cloud.tencent.com" }}
+{{- $annotations := get (dict "aws" $aws "tencent" $tencent) (include "hamgr.powerFence" $root) }}
+{{- $account := "\nkind: ServiceAccount\nmetadata:\n" }}
+{{- index . 1 | replace $account (ternary $account (printf "%s  annotations: %s\n" $account (toJson $annotations)) (empty $annotations)) }}
+{{- end }}
