@@ -30,6 +30,10 @@ class Destinations:
         return not self.fitting and any(map(is_lack_of_room, self.refusals.values()))
 
 
+def explain_missing_driver(driver: str) -> str:
+    return f"CSI driver {driver} does not run there"
+
+
 class Forecast:
     """One moment of the cluster. Pods that leave the same node share the room on the others.
 
@@ -95,7 +99,7 @@ class Forecast:
             yield why_not_for_pod(rules, node)
             yield from (why_not_for_volume(pv, node) for pv in nameless)
             yield (explain_taints if taints else explain_evicting)(node, listed_in(rules, "tolerations"))
-            yield from (f"CSI driver {driver} does not run there" for driver in sorted(drivers - self._drivers[name]))
+            yield from (explain_missing_driver(driver) for driver in sorted(drivers - self._drivers[name]))
 
         if key not in self._mismatches:
             nodes = self._nodes.items()

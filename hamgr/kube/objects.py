@@ -83,6 +83,7 @@ CSI_NODE = Kind("CSINode", "/apis/storage.k8s.io/v1", "csinodes", namespaced=Fal
 STORAGE_CLASS = Kind("StorageClass", "/apis/storage.k8s.io/v1", "storageclasses", namespaced=False)
 ENDPOINT_SLICE = Kind("EndpointSlice", "/apis/discovery.k8s.io/v1", "endpointslices")
 LEASE = Kind("Lease", "/apis/coordination.k8s.io/v1", "leases")
+NETWORK_POLICY = Kind("NetworkPolicy", "/apis/networking.k8s.io/v1", "networkpolicies")
 BUDGET = Kind("PodDisruptionBudget", "/apis/policy/v1", "poddisruptionbudgets")
 DEPLOYMENT = Kind("Deployment", "/apis/apps/v1", "deployments")
 STATEFUL_SET = Kind("StatefulSet", "/apis/apps/v1", "statefulsets")

@@ -32,7 +32,9 @@ from hamgr.executor.ocf import Ocf
 from hamgr.kube.errors import Barred
 from hamgr.kube.gate import unless_called_off
 from hamgr.kube.host import DiskView, HostView
+from hamgr.kube.kubelets import Heard
 from hamgr.kube.objects import ANNOTATION_ANSWERED, POD, SECRET, SERVICE, uid_of
+from hamgr.kube.pod_ports import dial_pod
 from hamgr.kube.pods import is_ready
 
 Context = Callable[..., ActionContext]
@@ -630,3 +632,12 @@ def test_a_server_that_only_its_own_node_reaches_keeps_serving_until_it_hangs(co
     server.freeze()
     result = monitor_past_the_grace()
     assert (result.rc, result.attributes["unreachable-db"]) == (Ocf.ERR_GENERIC, None)
+
+
+def test_dialing_a_protected_pod_ends_in_a_denied_login_and_not_in_an_aborted_handshake(server: Server) -> None:
+    def count(name: str) -> int:
+        return int(server.sql(f"SHOW GLOBAL STATUS LIKE '{name}'")[0][1])
+
+    aborted, denied = count("Aborted_connects_preauth"), count("Access_denied_errors")
+    assert dial_pod("127.0.0.1", server.port) is Heard.ANSWER
+    assert (count("Aborted_connects_preauth"), count("Access_denied_errors")) == (aborted, denied + 1)

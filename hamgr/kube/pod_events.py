@@ -1,0 +1,44 @@
+"""The Events about a pod, which say what its status does not: failed probes, mounts and kills."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from hamgr.kube.objects import Obj
+
+
+@dataclass(frozen=True, slots=True)
+class PodEvent:
+    """Times are whole seconds since the epoch, by the node's clock. Kubernetes merges repeats into one Event."""
+
+    reason: str
+    message: str
+    first_at: float
+    last_at: float
+    container: str = ""
+
+    @classmethod
+    def read(cls, event: Obj) -> PodEvent:
+        first = event.get("firstTimestamp") or event.get("eventTime")
+        last = event.get("lastTimestamp") or (event.get("series") or {}).get("lastObservedTime") or first
+        field_path = str((event.get("involvedObject") or {}).get("fieldPath", ""))  # spec.containers{NAME}
+        message = " ".join(str(event.get("message", "")).split())
+        container = field_path.partition("{")[2].removesuffix("}")
+        return cls(str(event.get("reason", "")), message, parse_time(first), parse_time(last), container)
+
+    @property
+    def is_liveness_kill(self) -> bool:
+        return self.reason == "Killing" and "failed liveness probe" in self.message
+
+    def is_failure_of(self, probe: str) -> bool:
+        """probe: "Liveness", "Readiness" or "Startup"."""
+        return self.reason == "Unhealthy" and f"{probe} probe failed" in self.message
+
+
+def parse_time(stamp: object) -> float:
+    """Return a Kubernetes timestamp as seconds since the epoch, or 0 if it is missing."""
+    try:
+        return datetime.fromisoformat(str(stamp)).timestamp()
+    except ValueError:
+        return 0.0
