@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Any
 
 from hamgr import __version__
-from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_UP, Event
+from hamgr.api.events import WORKLOAD_DOWN, WORKLOAD_STEP, WORKLOAD_UP, Event
 from hamgr.executor.ocf import ExecStatus, Ocf, rc_text, status_text
 
 SCHEMA = 1
@@ -38,7 +38,7 @@ class Message:
 
 def message_of(event: Event) -> Message | None:
     """What alerts tell of a recorded event; None: nobody is alerted of it."""
-    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP):
+    if event.code in (WORKLOAD_DOWN, WORKLOAD_UP) or (event.code == WORKLOAD_STEP and event.data.get("unasked")):
         return _describe_workload(event)
     tell = {"node": _node, "fence": _fence, "operation": _operation, "attribute": _attribute}.get(event.code)
     return None if tell is None else tell(event)
@@ -84,9 +84,12 @@ def _operation(event: Event) -> Message:
 
 
 def _describe_workload(event: Event) -> Message:
-    """Alert agents know only operations: a lost pod is a failed monitor, and its replacement a start."""
-    ended = {"task": "start" if event.node else "stop"}
-    data = {"task": "monitor", "rc": int(Ocf.NOT_RUNNING)} if event.code == WORKLOAD_DOWN else ended
+    """Alert agents know only operations: an outage is a failed monitor, or a stop if planned. Its end is a start."""
+    data: dict[str, object] = {"task": "monitor", "rc": int(Ocf.NOT_RUNNING)}
+    if event.code == WORKLOAD_UP:
+        data = {"task": "start" if event.node else "stop"}
+    elif event.data.get("observed") and not event.data.get("unasked"):
+        data = {"task": "stop"}
     return replace(_operation(replace(event, data=data)), event=event)
 
 

@@ -118,12 +118,12 @@ _NO_OBSTACLES = {
     # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
     **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed machine-not-started no-self-fence"),
     **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
-    **_declare(WARNING, YES, "node-tainted zone-lost"),
+    **_declare(WARNING, YES, "node-sick node-tainted zone-lost"),
     # It is down or failing where it is, which does not keep it from leaving a dead node.
     **_declare(CRITICAL, YES, "resource-degraded resource-down resource-gone resource-multiply-active"),
     **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),
     **_declare(WARNING, YES, "resource-recovering resource-stopping resource-unpromoted restart-waits slow-start"),
-    **_declare(WARNING, YES, "waits workload-not-ready workload-released"),
+    **_declare(WARNING, YES, "probe-timed-out waits workload-not-ready workload-released workload-unreachable"),
     # These pass within seconds, or another finding takes their place.
     **_declare(WARNING, YES, "fencing member-gone new-leader node-silent"),
     # A failover is slower, or moves a disk instead of promoting a replica.
@@ -150,6 +150,7 @@ _NOTICES = """
     not-rehearsed readiness-delay reclaim-policy-delete rehearsal-unsure rehearsed-by-caller rolling-update
     secrets-unseen service-selector set-needs-api-server single-attacher slow-detection slow-storage standby-warming
     no-power-fence set-unguarded template-changed unprotected webhooks-unseen workload-managed
+    events-unseen network-policies-unseen no-write-probe
 """
 
 CODES = {**_OBSTACLES, **_NO_OBSTACLES, **_declare(NOTICE, YES, _NOTICES)}

@@ -34,7 +34,8 @@ class Failovers:
 
     def take(self, event: Event) -> Failover | None:
         """The failover that this event ends; None: it ends none."""
-        if event.code == WORKLOAD_UP and event.node not in ("", event.data.get("source")):
+        has_moved = event.node not in ("", event.data.get("source")) and not event.data.get("observed")
+        if event.code == WORKLOAD_UP and has_moved:
             return Failover(event.resource, source=str(event.data.get("source")))
         match event.code:
             case "node":

@@ -84,9 +84,14 @@ class _Story:
         return [noted for noted in self.of("ailing") if _is_ailing(noted.event)]
 
     @property
+    def sick(self) -> list[_Noted]:
+        """The unplanned outages of protected workloads on live nodes."""
+        return [noted for noted in self.noted if _is_observed_outage(noted.event) and noted.event.data.get("unasked")]
+
+    @property
     def is_unasked(self) -> bool:
         """Whether something has gone wrong by itself."""
-        is_stranded = any(noted.event.data.get("unasked") for noted in self.of(WORKLOAD_DOWN))
+        is_stranded = any(noted.event.data.get("unasked") for noted in self.of(*WORKLOAD_EVENTS))
         return bool(self.lost or self.ailing or is_stranded) or any(noted.task == "monitor" for noted in self.failures)
 
     @property
@@ -145,7 +150,12 @@ def _stories(events: Iterable[tuple[int, Event]], fences: Sequence[FenceStatus])
             continue
         another = event.code in _LEADERSHIP and not busy and stories and any(stories[-1].of("transition_ended"))
         busy = busy and event.code != "leader"  # the last one may have left a transition behind, long ago
-        struck = not busy and _is_fault(event) and stories and _is_over_before(stories[-1], event)
+        struck = (
+            not busy
+            and (_is_fault(event) or _is_observed_outage(event))
+            and stories
+            and _is_over_before(stories[-1], event)
+        )
         ordered = _is_order(event) and not busy and stories and _has_ended(stories[-1])
         if another or struck or ordered or (_is_drill(event) and not busy) or (not busy and at - last > _REST_S):
             stories.append(_Story())
@@ -182,6 +192,11 @@ def _still_down(story: _Story) -> set[str]:
 
 def _is_ailing(event: Event) -> bool:
     return event.code == "ailing" and "whole" in event.data and _is_the_only_one(event.data)
+
+
+def _is_observed_outage(event: Event) -> bool:
+    """Whether a protected workload has stopped serving without a lost node or a fence."""
+    return event.code == WORKLOAD_DOWN and bool(event.data.get("observed"))
 
 
 def _is_order(event: Event) -> bool:
@@ -262,15 +277,15 @@ def ends_promoted(decision: Decision) -> bool:
 
 
 def _told(story: _Story, first: _Noted, readings: Sequence[Numbered]) -> Incident:
-    outages = tuple(_outages(story))
-    orders = [] if _is_fault(first.event) else [noted.at for noted in story.of("order") if noted.at <= first.at]
+    outages, is_own = tuple(_outages(story)), _is_fault(first.event) or _is_observed_outage(first.event)
+    orders = [] if is_own else [noted.at for noted in story.of("order") if noted.at <= first.at]
     heard = [noted.event.data.get("heard_at", noted.at) for noted in story.lost.values()]
     began = min([first.at, *orders[-1:], *heard, *(seconds(outage.since) for outage in outages)])
     if story.drill:
         began = story.drill.at
     steps = sorted(step for step in _steps(story) if step.at >= began - 0.001)
     data, certain = _data(story, outages, readings)
-    nodes = (noted.event.node for noted in (*story.ailing, *story.failures))
+    nodes = (noted.event.node for noted in (*story.ailing, *story.failures, *story.sick))
     pending = any(fence.outcome == "pending" for fence in story.fences)
     return Incident(
         id=first.number,
@@ -307,6 +322,8 @@ def _cause(story: _Story, first: _Noted) -> str:
         return min(faults, key=lambda noted: noted.number).event.text
     if down := next((noted for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("unasked")), None):
         return down.event.text
+    if _is_observed_outage(first.event):
+        return first.event.text
     if orders := [noted for noted in story.of("order") if noted.at <= first.at]:
         return orders[-1].event.text
     for noted in story.of("transition"):
@@ -483,6 +500,10 @@ def _steps(story: _Story) -> Iterator[_Happened]:
                 yield _Happened(at, _kind_of(noted), event.text)
             case "ailing":
                 yield _Happened(at, "noticed", event.text)
+            case "workload_down" if _is_observed_outage(event):
+                yield _Happened(at, "noticed", event.text)
+            case "workload_step" if event.data.get("observed"):
+                yield _Happened(at, "waiting", event.text)
             case "recovered" | "workload_up":
                 yield _Happened(at, "application", event.text)
             case "workload_step":

@@ -117,11 +117,13 @@ class WorkloadStatus:
 
     id: str  # NAMESPACE/KIND/NAME
     replicas: int = 0
-    ready: tuple[str, ...] = ()  # the pods that are ready on a live node
+    ready: tuple[str, ...] = ()  # the pods that are ready on a live node, and not known to fail
     pods: Mapping[str, str] = field(default_factory=dict)  # each pod's node; empty: not scheduled
     claims: tuple[str, ...] = ()
     other_nodes: Mapping[str, str] = field(default_factory=dict)  # why a replacement cannot run there; empty: it can
     failover: FailoverStatus | None = None  # None: none is on record
+    has_write_probe: bool = False  # its liveness probe seems to write, which reveals a hung disk
+    report_only: str = ""  # the setting that forbids a move from a sick node
 
     @property
     def nodes(self) -> list[str]:

@@ -72,8 +72,10 @@ class Verdicts:
     def judge_workload(self, workload: WorkloadStatus) -> Verdict:
         """During a failover, what would follow the loss of the next node does not stand against this failover."""
         found = self.select_for_workload(workload)
-        lost = {each.node for each in found if each.code == "workload-down"}
-        next_nodes = {node for pod, node in workload.pods.items() if lost and node and pod not in workload.ready} - lost
+        down = {each.node for each in found if each.code == "workload-down"}
+        has_left = workload.failover is not None and workload.failover.phase not in ("waiting", "fencing")
+        next_nodes = {node for pod, node in workload.pods.items() if down and node and pod not in workload.ready}
+        next_nodes -= set() if has_left else down
         return judge(each for each in found if each.node not in next_nodes or look_up(each.code).answer != NO)
 
     def judge_instance(self, top: ResourceStatus, leaf: ResourceStatus) -> Verdict:

@@ -20,6 +20,9 @@ def list_workload_outages(events: Sequence[Event]) -> Iterator[Outage]:
             waits[event.node] = seconds(event.at)
         elif event.code == "node" and event.level == "warning":
             losses[event.node] = event
+            for number, own in enumerate(outages):  # its pod may have been deleted after the node fell silent
+                if own[0].node == event.node and own[-1].code != WORKLOAD_UP and starts[number][0] is None:
+                    starts[number] = event, None
         elif event.code == "node":
             losses.pop(event.node, None)
         elif event.code == WORKLOAD_DOWN:

@@ -123,6 +123,7 @@ CLUSTER = _table(
     Option("stop-removed-resources", BOOLEAN, "true", SCHEDULER, "Whether running resources that were removed from the configuration are stopped.", aliases=("stop-orphan-resources",)),
     Option("symmetric-cluster", BOOLEAN, "true", SCHEDULER, "Whether resources may run anywhere; else only where a location constraint allows them."),
     Option("transition-delay", DURATION, why_not="it would delay each failover", aliases=("crmd-transition-delay",)),
+    Option("workload-recovery", "move|report", "move", LOOP, "Whether a protected workload that is down on a live but sick node is moved, or only reported. Not a Pacemaker option."),
 )
 
 PRIMITIVE = _table(

@@ -34,6 +34,7 @@ from hamgr.kube.connection import find_namespace
 from hamgr.kube.errors import NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import DEPLOYMENT, NODE, Kind, Obj, annotations_of, labels_of, name_of, namespace_of
+from hamgr.kube.sick_taint import find_sick_taint
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.protection.workloads import (
     ANNOTATION_REPLICAS,
@@ -241,8 +242,10 @@ def untaint(ctx: click.Context, output: str) -> int:
     A running hamgr removes its taints by itself, and `helm uninstall` runs this command.
     """
     with open_as_user(target(ctx)) as kube:
-        seen = {name_of(node): node_seen(node) for node in kube.list(NODE.collection()).items}
-        tainted = [name for name, node in seen.items() if node.ours or node.has_fence_taint]
+        seen = ((node, node_seen(node)) for node in kube.list(NODE.collection()).items)
+        tainted = [
+            name_of(node) for node, short in seen if short.ours or short.has_fence_taint or find_sick_taint(node)
+        ]
         for name in tainted:
             unfence_by_order(kube, name)
     text = f"Removed hamgr's taints from {', '.join(tainted)}." if tainted else "No node has a taint of hamgr's."

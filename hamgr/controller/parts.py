@@ -50,6 +50,7 @@ class Parts:
     rehearsed: dict[str, tuple[Finding, ...]] = field(default_factory=dict)  # by `Rehearsals`; for any thread
     tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy
+    unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
 
     @property
     def protects_workloads(self) -> bool:

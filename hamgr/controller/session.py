@@ -38,6 +38,7 @@ from hamgr.controller.execution.waiting import AWAITED
 from hamgr.controller.fencing.describe import FenceTargets
 from hamgr.controller.fencing.guard import FenceGuard
 from hamgr.controller.leader import Leader
+from hamgr.controller.protection import pod_dials
 from hamgr.controller.protection.protection import Protection
 from hamgr.controller.requests.answers import RequestAnswers
 from hamgr.controller.requests.handlers import RequestHandlers
@@ -73,6 +74,7 @@ from hamgr.store.leadership import Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.requests import REQUESTS, RequestQueue
 from hamgr.store.revisions import CONFIG
+from hamgr.store.shared import StoredRecord
 from hamgr.store.values import Change, Snapshot
 from hamgr.store.watch import Watch
 
@@ -152,7 +154,10 @@ class LeaderSession:
             standbys=self._parking,
             end_pod=self._background.endings.end,
         )
-        self._protection = Protection(parts, self._leader, deps.catalog, self._background) if deps.catalog else None
+        reached = StoredRecord(store, leadership, pod_dials.KEY)
+        self._protection = (
+            Protection(parts, self._leader, deps.catalog, self._background, reached) if deps.catalog else None
+        )
         self._has_file = False  # whether etcd has had a cluster file, readable or not
         self._activity = ActivityPublisher(parts, leadership, self._leader.observe)
         self._checkup = Checkup(parts, deps, self._background, leadership)
@@ -463,7 +468,7 @@ class LeaderSession:
                 self._leader.operation_ended(result)
             case FenceChanged(record):
                 if self._protection is not None:
-                    self._protection.failovers.note_fence(record)
+                    self._protection.note_fence(record)
                 self._leader.fence_changed(record)
             case LateRequestsVoid(stamped):
                 self._took_over(stamped)

@@ -20,7 +20,7 @@ from hamgr.fencer.seen import NodeSeen, Seen
 from hamgr.fencer.workload_requests import PATIENCE_S, Request, send_all
 from hamgr.kube import nodes, parked, pods, services, volumes
 from hamgr.kube.at_once import at_once
-from hamgr.kube.errors import Conflict, Forbidden, Invalid, NotFound
+from hamgr.kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import NODE, POD, name_of
@@ -38,6 +38,7 @@ def carry_out(kube: Kube, record: FenceRecord, act: Act, seen: Seen) -> None:
     elif act.effect in _EFFECTS:
         _EFFECTS[act.effect](kube, act, seen)
     else:
+        _close_sick_nodes(kube, record, act)
         send_all(_list_requests(kube, record, act, seen), may_abandon=record.target.pods is None)
 
 
@@ -67,6 +68,18 @@ def _unpark(kube: Kube, act: Act, seen: Seen) -> None:
     del seen
     by_force = act.effect is Effect.UNPARK_BY_FORCE
     at_once(lambda pod: parked.send_away(kube, pod.name, pod.namespace, pod.uid, by_force=by_force), act.pods)
+
+
+def _close_sick_nodes(kube: Kube, record: FenceRecord, act: Act) -> None:
+    """Their own taint is only a preference, which other scores of kube-scheduler can outweigh."""
+
+    def taint(name: str) -> None:
+        with suppress(KubeError):  # no reason to delay the fence: a failed start tries the next node
+            if not nodes.has_taint(node := kube.get(NODE.path(name)), nodes.FENCED):
+                set_fence_taint(kube, node, present=True)
+
+    names = {pod.workload for pod in act.pods}
+    at_once(taint, {node for each in record.target.protected if each.name in names for node in each.avoid})
 
 
 def _list_requests(kube: Kube, record: FenceRecord, act: Act, seen: Seen) -> list[Request]:

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+SICK_NODE = "sick-node"
+
 _TEXTS = {
     # why a fence was asked for
     "node-lost": "node {node} fell silent",
@@ -19,6 +21,7 @@ _TEXTS = {
     "late-pod": "pod {pod} has appeared on node {node} after the node was fenced",
     "scheduler": "the scheduler requested it: {why}",
     "stranded": "the disks of {workloads} must leave node {node}",
+    SICK_NODE: "{workloads} is down: {why}",
     # why a protected workload is skipped
     "detach-no-proof": "a detach would prove nothing: {why}",
     "no-room": "no other node seems to fit ({why}), so it is fenced only when {node} is NotReady",

@@ -110,6 +110,7 @@ class Protected:
     NotReady. An operator's order overrides both.
     contested: why several pods could start on a disk of it. Nothing overrides that.
     shared, dead_nodes: what the fence needs to count those pods again (`hamgr.kube.takers`).
+    avoid: sick nodes, which get the fence taint until its replacement has a node.
     """
 
     name: str
@@ -123,6 +124,7 @@ class Protected:
     contested: str = ""
     shared: Mapping[str, int] = field(default_factory=dict, hash=False)
     dead_nodes: tuple[str, ...] = ()
+    avoid: tuple[str, ...] = ()
 
     @property
     def disks(self) -> list[tuple[str, str]]:
@@ -168,7 +170,7 @@ class Target:
     local: tuple[str, ...] = ()  # resources with an address or processes, for which the node must be proved off
     only_kills: bool = False  # the node's self-fencing kills pods, and does not reset it
     protected: tuple[Protected, ...] = ()
-    ordered: bool = False  # an operator wants it, so protected workloads leave even a node that works
+    ordered: bool = False  # protected workloads leave even a node whose kubelet works
     machine: str = ""  # the cloud machine behind the node when the fence began (`hamgr.api.machines`)
 
 

@@ -15,9 +15,9 @@ from hamgr.fencer.reasons import Reason, reason
 from hamgr.fencer.records import FenceRecord
 from hamgr.fencer.seen import NodeSeen
 from hamgr.kube.errors import Conflict, Invalid, NotFound
-from hamgr.kube.fence_taint import set_fence_taint
+from hamgr.kube.fence_taint import replace_taint, set_fence_taint
 from hamgr.kube.gateway import Kube
-from hamgr.kube.nodes import FENCED, has_taint
+from hamgr.kube.nodes import FENCED, SICK, has_taint
 from hamgr.kube.objects import ANNOTATION_FENCE, NODE, annotations_of, revision_of, uid_of
 from hamgr.kube.volumes import in_use
 
@@ -81,8 +81,9 @@ def unfence_by_order(kube: Kube, node: str) -> bool:
     """Remove our taints because an operator says so. Return whether out-of-service was one. Raises KubeError."""
     for _ in range(_ATTEMPTS):
         try:
-            if has_taint(found := kube.get(NODE.path(node)), FENCED):
-                set_fence_taint(kube, found, present=False)
+            for key in (FENCED, SICK):
+                if has_taint(found := kube.get(NODE.path(node)), key):
+                    replace_taint(kube, found, key, None)
             return effects.remove_own_taint(kube, kube.get(NODE.path(node)))
         except NotFound:
             return False

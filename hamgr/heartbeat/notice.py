@@ -94,6 +94,9 @@ class Notice:
         """Whether a member was heard and is not any more."""
         return self.measure_silence_s(node) >= SUSPECT_S
 
+    def list_suspects(self) -> tuple[str, ...]:
+        return self._hearing.suspects()
+
     def hears(self, node: str) -> bool:
         """Whether a member's heartbeats come."""
         return self._hearing.silent_s(node) is not None and not self.suspects(node)

@@ -14,6 +14,7 @@ from hamgr.nesting import load_json
 
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 FENCED = "hamgr.io/fenced"
+SICK = "hamgr.io/sick"
 ZONE = "topology.kubernetes.io/zone"
 CLOUD_SHUTDOWN = "node.cloudprovider.kubernetes.io/shutdown"
 CSI_NODE_IDS = "csi.volume.kubernetes.io/nodeid"
@@ -169,6 +170,6 @@ class LeaseAges:
 def get_restrictions(node: Mapping[str, Any]) -> dict[str, Any]:
     """Return the cordon and the taints in a Node's spec, except hamgr's own; empty if it has neither."""
     spec = node.get("spec") or {}
-    foreign = tuple(taint for taint in spec.get("taints") or () if taint.get("key") != FENCED)
+    foreign = tuple(taint for taint in spec.get("taints") or () if taint.get("key") not in (FENCED, SICK))
     found = {"unschedulable": bool(spec.get("unschedulable")), "taints": foreign}
     return found if any(found.values()) else {}

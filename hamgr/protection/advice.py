@@ -6,12 +6,15 @@ import json
 import re
 import shlex
 from collections.abc import Iterator
+from itertools import islice
 
 from hamgr.api.status import Finding
 from hamgr.kube.objects import DEPLOYMENT, Obj, listed_in, name_of
 from hamgr.kube.takers import RECREATE, is_rolling_out, uses_rolling_update
 from hamgr.kube.workloads import find_parent
+from hamgr.protection.servers import Server
 from hamgr.protection.workloads import WORDS, Workload
+from hamgr.protection.write_probe import FILE, has_write_probe, is_slow_to_fail, make_write_probe
 
 _LONG_DELAY_S = 10
 _SAFE_WRAPPER = re.compile(r"mysqld_safe|mariadbd?-safe|centos/mariadb(?![\w-])")
@@ -48,6 +51,22 @@ def _find_problems(workload: Workload) -> Iterator[tuple[str, str, Obj]]:
     for container in listed_in(template.get("spec") or {}, "containers"):
         for code, problem, change in _check_container(container):
             yield code, problem, {"template": {"spec": {"containers": [{"name": container["name"], **change}]}}}
+    servers = workload.list_servers()
+    if not any(has_write_probe(each) and not is_slow_to_fail(each) for each in servers):
+        yield from islice(filter(None, map(_offer_write_probe, servers)), 1)
+
+
+def _offer_write_probe(server: Server) -> tuple[str, str, Obj] | None:
+    if (probe := make_write_probe(server)) is None:
+        return None
+    problem = "has no liveness probe that writes, so hamgr cannot see a hung disk"
+    if has_write_probe(server):
+        problem = "has a liveness probe that can take six minutes to fail on a hung disk, because it runs in a shell"
+    problem += f". The probe below needs no password, and writes {server.paths[0]}/{FILE}: check that this file appears"
+    if {"tcpSocket", "httpGet", "grpc"} & probe.keys():
+        problem += ". It replaces the present liveness probe"
+    change = {"containers": [{"name": server.name, "livenessProbe": probe}]}
+    return "no-write-probe", problem, {"template": {"spec": change}}
 
 
 def _check_container(container: Obj) -> Iterator[tuple[str, str, Obj]]:

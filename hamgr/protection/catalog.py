@@ -7,6 +7,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import cached_property
 from math import inf
 
 from hamgr.cluster.memo import Memo
@@ -47,11 +48,18 @@ def _is_of_interest(workload: Obj) -> bool:
     return LABEL_PROTECT in labels_of(workload) or bool(uses_claim)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class _Index:
     workloads: list[Workload] = field(default_factory=list)
     by_id: dict[str, Workload] = field(default_factory=dict)
     by_node: dict[str, list[Placement]] = field(default_factory=dict)  # under "": all
+
+    @cached_property
+    def by_workload(self) -> dict[str, list[Placement]]:
+        found = defaultdict(list)
+        for placement in self.by_node.get("", ()):
+            found[placement.name].append(placement)
+        return found
 
 
 class Catalog:
@@ -89,6 +97,10 @@ class Catalog:
 
     def list_placements(self, node: str = "") -> list[Placement]:
         return self._read().by_node.get(node, [])
+
+    def list_placements_of(self, workload: str) -> list[Placement]:
+        """A placement that several workloads share is listed only for the first."""
+        return self._read().by_workload.get(workload, [])
 
     def list_labelled(self) -> list[tuple[Kind, Obj]]:
         """Return the objects that have the label, whatever its value."""

@@ -21,7 +21,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.contest_text import explain_contest
 from hamgr.kube.csi_sources import csi_source
 from hamgr.kube.fence_taint import FENCE_TAINT
-from hamgr.kube.fit import Destinations, Forecast
+from hamgr.kube.fit import MOST_DESTINATIONS, Destinations, Forecast, explain_missing_driver
 from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
@@ -41,6 +41,7 @@ from hamgr.kube.objects import (
     uid_of,
 )
 from hamgr.kube.pods import has_ended, has_run, node_of
+from hamgr.kube.sick_taint import explain_sickness
 from hamgr.kube.takers import ClaimWriters, Contest, has_started
 from hamgr.kube.volumes import claims_of, explain_multi_attach, volume_of, was_bound
 from hamgr.kube.workloads import is_adopted
@@ -93,20 +94,27 @@ class Fenceability:
         is_given_up = all(map(is_terminating, placement.pods))
         shared = Counter(self._read_writers(placement.namespace).count_sharers(placement.claims))
         shared |= merge_sharers(earlier)
-        contest = self.find_contest(placement, shared)
+        contest, candidates = self.find_contest(placement, shared), self.find_destinations(placement).fitting
         return Protected(
             name=placement.name,
             namespace=placement.namespace,
             claims=tuple(sorted(placement.claims)),
             owners=tuple(sorted(owners - {""})),
-            candidates=self.find_destinations(placement).fitting,
+            candidates=candidates,
             unprovable=next(map(str, self.find_unprovable(placement)), ""),
             keep="" if is_given_up else verdict.explain_hold(KEEP_POD),
             wait=verdict.explain_hold(UNTIL_NOT_READY),
             contested=explain_contest(contest) if contest else "",
             shared=dict(shared),
             dead_nodes=self._list_dead_nodes(placement),
+            avoid=self._list_avoided(placement) if candidates else (),
         )
+
+    def _list_avoided(self, placement: Placement) -> tuple[str, ...]:
+        """Return the nodes that kube-scheduler could choose in vain. It does not look for a node's CSI plugin."""
+        drivers = (csi_source(pv).get("driver", "") for pv in placement.find_volumes(self.cache).values())
+        missing, refusals = set(map(explain_missing_driver, drivers)), self.find_destinations(placement).refusals
+        return tuple(n for n, why in refusals.items() if n in self._sick_nodes or why in missing)[:MOST_DESTINATIONS]
 
     def find_contest(self, placement: Placement, shared: Mapping[str, int]) -> Contest | None:
         """Return a claim on which a fence of the placement would start a second server. shared: as in `Protected`."""
@@ -145,9 +153,22 @@ class Fenceability:
         if key not in self._destinations:
             placed = tuple(dict.fromkeys(map(node_of, self._list_placed_replacements(placement))))
             pod, volumes = placement.describe_pods()[0], list(placement.find_volumes(self.cache).values())
-            found = Destinations(placed, {}) if placed else self.forecast.place(pod, volumes, placement.node)
-            self._destinations[key] = found
+            self._destinations[key] = Destinations(placed, {}) if placed else self._place(pod, volumes, placement.node)
         return self._destinations[key]
+
+    def _place(self, pod: Obj, volumes: Sequence[Obj], leaves: str) -> Destinations:
+        if not (sick := {node: why for node, why in self._sick_nodes.items() if node != leaves}):
+            return self.forecast.place(pod, volumes, leaves)
+        found = self.forecast.place(pod, volumes, leaves, self._sound_nodes)
+        return Destinations(found.fitting, {**sick, **found.refusals})
+
+    @cached_property
+    def _sick_nodes(self) -> dict[str, str]:
+        return {name_of(node): why for node in self.cache.list(NODE) if (why := explain_sickness(node))}
+
+    @cached_property
+    def _sound_nodes(self) -> set[str]:
+        return set(map(name_of, self.cache.list(NODE))).difference(self._sick_nodes)
 
     def check_replacement(self, placement: Placement, name: str) -> Iterator[Finding]:
         """Yield what would keep its replacement from getting a node or the disks. name: the workload to report."""

@@ -25,6 +25,8 @@ from hamgr.kube.objects import (
 from hamgr.kube.pods import has_ended, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
 from hamgr.kube.workloads import find_parent as find_parent
+from hamgr.protection.servers import Server, list_servers
+from hamgr.protection.write_probe import has_write_probe
 
 LABEL_PROTECT = "hamgr.io/protect"
 PROTECTED = {LABEL_PROTECT: "true"}
@@ -85,6 +87,15 @@ class Workload:
     def replicas(self) -> int:
         return int(bool(self.pods) if self.kind is PVC else self.obj["spec"].get("replicas", 1))
 
+    def list_servers(self) -> list[Server]:
+        """Return the containers that write to its claims, as its next pod will have them."""
+        claimed = map(name_of, listed_in(self.obj["spec"], "volumeClaimTemplates"))
+        return list_servers(self.template or next(iter(self.pods), {}), claimed)
+
+    @cached_property
+    def has_write_probe(self) -> bool:
+        return any(map(has_write_probe, self.list_servers()))
+
     def list_disks(self, cache: Cache) -> list[str]:
         """Return the claims that must move with its pods. Shared claims that it only reads need not."""
         if self._disks:
@@ -121,6 +132,11 @@ class Placement:
     def pods(self) -> list[Obj]:
         own = (pod for workload in self.workloads for pod in workload.pods)
         return list({uid_of(pod): pod for pod in own if node_of(pod) == self.node}.values())
+
+    @property
+    def users(self) -> list[Obj]:
+        """Its pods that mount its claims, which may be those of only one of a StatefulSet's pods."""
+        return [pod for pod in self.pods if not self.claims.isdisjoint(claims_of(pod))]
 
     def describe_pods(self) -> list[Obj]:
         """Return its pods. If it has none, return one that is made up from the template and its claims."""

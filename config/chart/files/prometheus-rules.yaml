@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: The cluster {{ $labels.job }} is serving, but its failover is degraded
           description: "`hamgr status` shows the cause and the next step under Warnings."
+      - alert: HamgrWorkloadDown
+        expr: hamgr_protected_ready == 0 and hamgr_protected_replicas > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.workload }} is down"
+          description: "`hamgr why {{ $labels.workload }}` shows the cause, and whether hamgr moves it."
       - alert: HamgrCannotFailOver
         expr: hamgr_failover_obstacle{answer=~"no|only after a wait"} == 1
         for: 2m

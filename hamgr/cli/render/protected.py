@@ -67,6 +67,13 @@ def explain(status: StatusDoc, workload: WorkloadStatus, only: str) -> Iterator[
     verdict = verdicts.judge_workload(workload)
     yield f"{summarize(workload)}. Kubernetes places its pods, and hamgr fences them if their node dies."
     yield f"Claims: {', '.join(workload.claims) or 'none'}"
+    if workload.report_only:
+        yield f"On a sick node: only reported, because {workload.report_only}"
+    if not workload.has_write_probe:
+        yield (
+            "Not covered: a hung disk stays invisible without a liveness probe that writes, and hamgr sees none. "
+            "`hamgr doctor` prints one for MariaDB and PostgreSQL."
+        )
     yield from describe_failover(workload)
     yield from explain_verdict(verdict)
     nodes = [(node, why) for node, why in workload.other_nodes.items() if only in ("", node)]

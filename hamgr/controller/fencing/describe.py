@@ -13,9 +13,11 @@ from hamgr.cluster.released import released_together
 from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.nodes.observations import NodeObservations
 from hamgr.controller.parts import Parts
-from hamgr.fencer.records import Pattern, Target
+from hamgr.fencer.records import Pattern, Protected, Target
+from hamgr.kube.objects import name_of
 from hamgr.planner.node_loss import place_after_fence
 from hamgr.planner.parked_starts import may_stay
+from hamgr.protection.workloads import Placement
 
 log = structlog.get_logger(__name__)
 
@@ -97,3 +99,9 @@ def node_target(
         boot_id=observations.boot_id(node),
         outdated_boot_id=observations.outdated_boot_id(node),
     )
+
+
+def make_workload_target(parts: Parts, placement: Placement, protected: Protected) -> Target:
+    """Return the target that takes one workload from its node, and leaves the node's other pods alone."""
+    pods = tuple((placement.namespace, name_of(pod)) for pod in placement.users)
+    return replace(node_target(placement.node, (), (), (), parts.observations), pods=pods, protected=(protected,))

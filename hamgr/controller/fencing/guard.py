@@ -11,7 +11,7 @@ from hamgr.cluster.membership import UP, MembershipState
 from hamgr.controller.parts import Parts
 from hamgr.fencer.guard import GuardLimits, GuardView, PastFence, check_fence_limit, doubt, may_fence
 from hamgr.fencer.level_table import spec_of
-from hamgr.fencer.reasons import Reason, reason
+from hamgr.fencer.reasons import SICK_NODE, Reason, reason
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.cache import Cache
 from hamgr.store.store import Store
@@ -104,14 +104,14 @@ def _is_to_come(record: FenceRecord, now: float) -> bool:
 
 
 def _counts_against_lost_node(record: FenceRecord) -> bool:
-    return not (record.failed_resources and record.fenced_whole_node)
+    return not (record.failed_resources and record.fenced_whole_node) and record.reason.code != SICK_NODE
 
 
 def _list_past(records: Iterable[FenceRecord], now: float) -> list[PastFence]:
-    """Return the fences of nodes, and those by which hamgr has taken single workloads from a dead node."""
+    """Return the fences of nodes, and those by which hamgr has taken single workloads from a dead or sick node."""
 
     def counts(record: FenceRecord) -> bool:
-        frees_workload = record.reason.code == "stranded" and record.outcome is Outcome.SUCCEEDED
+        frees_workload = record.reason.code in ("stranded", SICK_NODE) and record.outcome is Outcome.SUCCEEDED
         return record.target.pods is None or frees_workload
 
     return [_past(record, now) for record in records if counts(record) and not _is_to_come(record, now)]

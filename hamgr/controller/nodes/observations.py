@@ -31,6 +31,7 @@ _RECOVERS_S = 25.0  # two reports of a kubelet that has just been restarted
 _KEY_STAYS_TTLS = 3  # with a change of etcd's leader, which begins the lease anew
 _KUBELET_ANSWERS_S = 2.0  # or it does not; its port is dialed for 1 s
 _LATE_S = 10.5  # kubelets renew their Lease each 10 s, give or take four hundredths
+_REPORTING_S = 15.0
 _DIALS_PER_ROUND = 8
 
 log = structlog.get_logger(__name__)
@@ -230,6 +231,37 @@ class NodeObservations:
     def is_heard(self, node: str) -> bool:
         """Whether the node is a member, and its heartbeats come."""
         return node in self.members and self._notice is not None and self._notice.hears(node)
+
+    def list_unheard(self) -> set[str]:
+        """Return the nodes whose hamgrd has fallen silent without a goodbye. From any thread."""
+        return set(self._notice.list_suspects() if self._notice else ()) - self._goodbyes
+
+    def is_heard_by_peers(self, node: str) -> bool:
+        """Whether the node's hamgrd is a member that a majority of the others has not reported as silent."""
+        members, notice = set(self.members), self._notice
+        return node in members and not (notice and notice.is_unreachable(node, members - {node}, kubelet_silent=True))
+
+    def is_reporting(self, node: str) -> bool:
+        """Whether the node's kubelet gets through to the API server. From any thread."""
+        return self.renewed_within(node, _REPORTING_S)
+
+    def is_only_sick(self, node: str) -> bool:
+        """Whether a kubelet that still reports calls its node NotReady for its runtime or its network plugin.
+
+        Without a hamgrd such a node counts as lost, but its protected pods may serve.
+        """
+        obj = self.node_object(node) or {}
+        return bool(kube_nodes.runtime_trouble(obj) or kube_nodes.may_recover(obj)) and self.is_reporting(node)
+
+    def is_machine_reachable(self, node: str, within_s: float) -> bool:
+        """`kubelet_lives`, unless its port has fallen silent for this daemon. From any thread."""
+        obj = self.node_object(node)
+        contact = None if obj is None or self._kubelets is None else self._kubelets.look(obj)
+        return contact is not None and contact.silent_for_s is None and self.kubelet_lives(node, within_s)
+
+    def is_recovering(self, node: str) -> bool:
+        """Whether the node has only just become NotReady, for a reason that passes by itself."""
+        return self._is_recovering(node, self.node_object(node) or {})
 
     def late_s(self, node: str) -> float | None:
         """For how long a node without hamgrd has been late to renew its Lease; None: it is not, or has a hamgrd."""

@@ -15,6 +15,8 @@ class Failover:
     """Times are seconds since the epoch.
 
     is_down: its outage is on record. Without one, only a disk is left on a dead node, as of a scaled-down workload.
+    is_observed: its node lives and no fence has begun, so that hamgr only reports the outage.
+    is_planned: it began with the deletion of the pod, as in a rollout, and nothing has gone wrong since.
     """
 
     workload: str
@@ -31,6 +33,13 @@ class Failover:
     told: set[str] = field(default_factory=set)  # the phases and reasons that the event log has
     told_at: float = -inf
     judged: tuple[float, str, Protected | str] = (-inf, "", "")  # when, on which node, and the target or its refusal
+    is_observed: bool = False
+    is_planned: bool = False
+    node: str = ""  # where it is down now
+    old_pod: tuple[str, str] = ("", "")  # the name and UID of the pod that served, if it began as observed
+    served: tuple[float, int] | None = None  # from an earlier leader: that pod's longest run, and restarts before it
+    stage: object = ()  # of `Symptoms.unchanged_s`
+    stage_since: float = 0.0  # monotonic
 
     def __post_init__(self) -> None:
         self.phase_since = self.reason_since = self.charged_until = self.began
@@ -38,6 +47,9 @@ class Failover:
     def is_recent(self, record: FenceRecord) -> bool:
         """Whether the fence belongs to this failover, and not to an earlier one."""
         return not record.ended_at or record.ended_at >= self.began
+
+    def is_named_by(self, record: FenceRecord) -> bool:
+        return any(each.name == self.workload and self.claims & set(each.claims) for each in record.target.protected)
 
     def enter(self, step: Step, now: float) -> None:
         """Charge the time so far to the last step's owner, and go on with this step."""

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from hamgr.backoff import doubled
 from hamgr.cluster.membership import UP, MembershipState
-from hamgr.controller.fencing.describe import node_target
+from hamgr.controller.fencing.describe import make_workload_target
 from hamgr.controller.fencing.protected_targets import make_current_judge
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
@@ -20,7 +20,6 @@ from hamgr.fencer.protected import explain_hold
 from hamgr.fencer.reasons import Reason, reason, render
 from hamgr.fencer.records import FenceRecord, Outcome, Phase, Protected
 from hamgr.kube.nodes import condition, ready
-from hamgr.kube.objects import name_of
 from hamgr.kube.pods import is_ready
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.fenceability import Fenceability, merge_sharers
@@ -46,6 +45,7 @@ def list_dead_nodes(parts: Parts, leader: Leader) -> frozenset[str]:
         node
         for node, state in parts.cluster_state.memberships.items()
         if state is MembershipState.LOST or (state is MembershipState.FENCED and not leader.node_monitor.is_alive(node))
+        if not parts.observations.is_only_sick(node)
     )
 
 
@@ -94,7 +94,7 @@ class Holders:
     def describe(self, failover: Failover, placement: Placement) -> Holder:
         node, now = placement.node, self._parts.now()
         here = [each for each in self.records if each.target.node == node]
-        own = [each for each in here if _names(each, failover) and failover.is_recent(each)]
+        own = [each for each in here if failover.is_named_by(each) and failover.is_recent(each)]
         holder = _sum_up_attempts(node, own, failover.workload, now)
         running = [each for each in own if each.outcome is Outcome.PENDING and _takes(each, failover)]
         if running:
@@ -115,12 +115,12 @@ class Holders:
             return replace(holder, hold=f"{text}. To move the disk now, run `hamgr fence {node}`")
         if not self._parts.cluster.options().fencing:
             return replace(holder, hold="fencing is disabled (fencing-enabled: false)")
-        if isinstance(target := self._find_target(failover, placement), str):
+        if isinstance(target := self.find_target(failover, placement), str):
             return replace(holder, hold=target)
         is_node_ready = bool(ready(self._parts.observations.node_object(node) or {}))
         if held := explain_hold(target, node, is_node_ready, may_keep_pod=bool(placement.pods)):
             return replace(holder, hold=str(held))
-        fence, refusal = self._choose_fence(placement, here), self._ask_guard(node)
+        fence, refusal = self._choose_fence(placement, here), self.ask_guard(node)
         if refusal is not None and refusal.code != "fences-failed":
             return replace(holder, hold=str(refusal))
         has_power = bool(self._judge.list_power_levels(node))
@@ -143,7 +143,7 @@ class Holders:
             return None if is_running else Fence.NODE
         return Fence.WORKLOAD
 
-    def _find_target(self, failover: Failover, placement: Placement) -> Protected | str:
+    def find_target(self, failover: Failover, placement: Placement) -> Protected | str:
         """Return the workload as the fencer takes it, or why no fence may take it."""
         at, node, target = failover.judged
         if node != placement.node or not 0 <= self._parts.clock() - at < _JUDGE_EVERY_S:
@@ -162,7 +162,7 @@ class Holders:
         freed = Placement((workload,), failover.source, frozenset(failover.claims))
         return self._judge.find_contest(freed, shared) is not None
 
-    def _ask_guard(self, node: str) -> Reason | None:
+    def ask_guard(self, node: str) -> Reason | None:
         if node not in self._refusals:
             self._refusals[node] = self._leader.fences.refusal(node)
         return self._refusals[node]
@@ -174,20 +174,13 @@ class Holders:
             levels = self._judge.list_power_levels(node) if kind is Fence.POWER else ()
             orders = self._leader.fence_orders if parts.cluster_state.membership(node) in UP else fences
             self.records.insert(0, orders.fence_node(node, why, by, levels))
-        elif not isinstance(protected := self._find_target(failover, placement), str):
-            pods = tuple((placement.namespace, name_of(pod)) for pod in placement.pods)
-            target = replace(node_target(node, (), (), (), parts.observations), pods=pods, protected=(protected,))
+        elif not isinstance(protected := self.find_target(failover, placement), str):
+            target = make_workload_target(parts, placement, protected)
             self.records.insert(0, fences.fence_pod(target, why, by, fences.config.levels_for(node)[:1]))
 
 
-def _names(record: FenceRecord, failover: Failover) -> bool:
-    return any(
-        each.name == failover.workload and failover.claims & set(each.claims) for each in record.target.protected
-    )
-
-
 def _takes(record: FenceRecord, failover: Failover) -> bool:
-    return _names(record, failover) and failover.workload not in record.skipped
+    return failover.is_named_by(record) and failover.workload not in record.skipped
 
 
 def _is_wait(code: str) -> bool:

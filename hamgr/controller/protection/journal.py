@@ -11,7 +11,7 @@ from hamgr.api.incident import seconds, text_of
 from hamgr.api.status import FailoverStatus
 from hamgr.controller.parts import Parts
 from hamgr.controller.protection.failover import Failover
-from hamgr.controller.protection.steps import Owner, Phase, Step
+from hamgr.controller.protection.steps import Fence, Owner, Phase, Step
 from hamgr.controller.signals.kube_events import Note
 from hamgr.fencer.reasons import drop_numbers
 from hamgr.kube.objects import Kind, Obj
@@ -35,7 +35,8 @@ class Journal:
             with suppress(KeyError, TypeError, ValueError, AttributeError):  # somebody has edited the log
                 if event.code == WORKLOAD_UP:
                     found.pop((event.resource, source), None)
-                    self._remember(event.resource, seconds(event.at), source, event.node)
+                    if not event.data.get("observed"):
+                        self._remember(event.resource, seconds(event.at), source, event.node)
                 else:
                     found[event.resource, source] = _read(event, source, found.get((event.resource, source)))
         return list(found.values())
@@ -43,35 +44,46 @@ class Journal:
     def record_down(self, failover: Failover, workload: Workload, why: str, **start: Any) -> None:
         """start: what is known of the outage's beginning, besides the loss of the node."""
         text = f"{failover.workload} is down: {why}"
-        self._emit(WORKLOAD_DOWN, text, failover, level="warning", node=failover.source, **start)
-        self._publish(workload, Note("FailingOver", text))
+        level = "info" if failover.is_planned else "warning"
+        self._emit(WORKLOAD_DOWN, text, failover, level=level, node=failover.source, **start)
+        if not failover.is_planned:
+            self._publish(workload, Note("NotServing" if failover.is_observed else "FailingOver", text))
 
-    def record_step(self, failover: Failover, workload: Workload) -> None:
-        """Record the present step, if its phase or its trouble is new."""
+    def record_step(self, failover: Failover, workload: Workload, *, has_gone_wrong: bool = False) -> None:
+        """Record the present step, if its phase or its trouble is new. has_gone_wrong: it was planned so far."""
         step, now = failover.step, self._parts.now()
         key = f"{step.phase}: {drop_numbers(step.reason)}" if step.is_trouble else str(step.phase)
-        if key in failover.told or (len(failover.told) >= _MANY_STEPS and now - failover.told_at < _LATE_STEP_S):
+        is_known = key in failover.told or (len(failover.told) >= _MANY_STEPS and now - failover.told_at < _LATE_STEP_S)
+        is_move, is_warning = step.fence is Fence.SICK, step.is_trouble or has_gone_wrong
+        if not (is_move or has_gone_wrong) and (is_known or (failover.is_observed and not step.is_trouble)):
             return
         failover.told |= {key, str(step.phase)}
         failover.told_at, text = now, f"failover of {failover.workload}, {step.phase}: {step.reason}"
-        data = {"phase": str(step.phase), "owner": str(step.owner), "reason": step.reason, "source": failover.source}
-        level = "warning" if step.is_trouble else "info"
-        self._emit(WORKLOAD_STEP, text, failover, level=level, node=failover.source, spent=dict(failover.spent), **data)
-        if step.is_trouble:
-            self._publish(workload, Note("FailoverDelayed", text))
+        text = f"{failover.workload} is still down: {step.reason}" if failover.is_observed else text
+        data: dict[str, Any] = {"phase": str(step.phase), "owner": str(step.owner), "reason": step.reason}
+        data |= {"source": failover.source, "spent": dict(failover.spent)} | (
+            {"unasked": True} if has_gone_wrong else {}
+        )
+        self._emit(
+            WORKLOAD_STEP, text, failover, level="warning" if is_warning else "info", node=failover.source, **data
+        )
+        if is_warning:
+            kind = "FailingOver" if is_move else "NotServing" if failover.is_observed else "FailoverDelayed"
+            self._publish(workload, Note(kind, text))
 
     def record_up(self, failover: Failover, workload: Workload | None, node: str, **end: Any) -> None:
         """node: where it serves; empty if it is not wanted any more."""
         name, source = failover.workload, failover.source
         if not node:
             note = Note("FailoverEnded", f"{name} was scaled down, deleted or unprotected", "Normal")
-        elif node == source:
+        elif node == source or failover.is_observed:
             note = Note("Recovered", f"{name} is ready again on {node}", "Normal")
         else:
             note = Note("FailedOver", f"{name} has failed over from {source} to {node}", "Normal")
         self._emit(WORKLOAD_UP, note.message, failover, node=node, source=source, spent=dict(failover.spent), **end)
-        self._remember(name, self._parts.now(), source, node)
-        if workload is not None:
+        if not failover.is_observed:
+            self._remember(name, self._parts.now(), source, node)
+        if workload is not None and not failover.is_planned:
             self._publish(workload, note)
 
     def record_overlap(self, workload: Workload, text: str) -> None:
@@ -83,6 +95,7 @@ class Journal:
             self.last[workload] = FailoverStatus(since=text_of(at), last_at=text_of(at), last_from=source, last_to=node)
 
     def _emit(self, code: str, text: str, failover: Failover, **data: Any) -> None:
+        data |= {"observed": True} if failover.is_observed else {}
         self._parts.recorder.emit(code, text, resource=failover.workload, claims=sorted(failover.claims), **data)
 
     def _publish(self, workload: Workload, note: Note) -> None:
@@ -93,6 +106,12 @@ def _read(event: Event, source: str, known: Failover | None) -> Failover:
     at = seconds(event.at)
     failover = known or Failover(event.resource, source, set(), at, is_down=True)
     failover.claims = set(map(str, event.data["claims"]))
+    failover.is_observed = bool(event.data.get("observed"))
+    failover.is_planned = failover.is_observed and not event.data.get("unasked") and (not known or known.is_planned)
+    if "pod" in event.data:
+        failover.old_pod = str(event.data["pod"]), str(event.data["pod_uid"])
+    if "served_s" in event.data:
+        failover.served = float(event.data["served_s"]), int(event.data["restarts"])
     if event.code == WORKLOAD_STEP:
         failover.enter(Step(Phase(event.data["phase"]), Owner(event.data["owner"]), event.reason), at)
         failover.spent = {str(owner): float(took_s) for owner, took_s in event.data["spent"].items()}

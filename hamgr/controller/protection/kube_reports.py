@@ -1,4 +1,4 @@
-"""Reads the latest Event about a pod that does not start. A failed mount or a running image pull shows nowhere else."""
+"""Reads the Events about a pod that does not serve. A failed mount or a running image pull shows nowhere else."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from hamgr.controller.protection.steps import KubeReport
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import EVENT, Obj, namespace_of, revision_of, uid_of
+from hamgr.kube.pod_events import PodEvent
 
 _IDLE_S = 60.0
 _BUSY_S = 0.25  # between two requests, however many pods wait
@@ -27,6 +28,7 @@ class KubeReports(Chore):
         self._subjects: dict[str, tuple[str, float]] = {}  # by UID: the namespace, and since when it is followed
         self._due_at: dict[str, float] = {}
         self._reports: dict[str, KubeReport] = {}
+        self._events: dict[str, tuple[PodEvent, ...]] = {}
 
     def follow(self, subjects: Iterable[Obj]) -> None:
         """Replace the objects whose Events are read."""
@@ -38,9 +40,13 @@ class KubeReports(Chore):
     def get(self, subject: Obj) -> KubeReport:
         return self._reports.get(uid_of(subject), KubeReport())
 
+    def list_events(self, pod: Obj) -> tuple[PodEvent, ...]:
+        return self._events.get(uid_of(pod), ())
+
     def run_once(self) -> None:
         subjects, now = self._subjects, time.monotonic()
         self._reports = {uid: report for uid, report in self._reports.items() if uid in subjects}
+        self._events = {uid: events for uid, events in self._events.items() if uid in subjects}
         self._due_at = {uid: self._due_at.get(uid, -inf) for uid in subjects}
         self.pause_s = _BUSY_S if subjects else _IDLE_S
         uid = min(self._due_at, key=self._due_at.__getitem__, default="")
@@ -53,6 +59,7 @@ class KubeReports(Chore):
         except Forbidden:  # the RBAC of an older release
             self.pause_s = _IDLE_S
             return
+        self._events[uid] = tuple(map(PodEvent.read, filter(_is_foreign, events)))
         if (report := select_latest(events)) != self._reports.get(uid):
             self._reports[uid] = report
             self._on_news()
@@ -60,7 +67,10 @@ class KubeReports(Chore):
 
 def select_latest(events: Iterable[Obj]) -> KubeReport:
     """Timestamps have whole seconds, so the order is that of the resourceVersions. hamgr's own Events are left out."""
-    foreign = (each for each in events if "hamgr" not in str((each.get("source") or {}).get("component")))
-    current = (each for each in foreign if each.get("reason") not in _OUTDATED)
+    current = (each for each in events if _is_foreign(each) and each.get("reason") not in _OUTDATED)
     last = max(current, key=lambda each: (len(revision_of(each)), revision_of(each)), default={})
     return KubeReport(str(last.get("reason", "")), str(last.get("message", "")).strip(), last.get("type") == "Warning")
+
+
+def _is_foreign(event: Obj) -> bool:
+    return "hamgr" not in str((event.get("source") or {}).get("component"))

@@ -1,4 +1,4 @@
-"""When a workload stopped serving, if that was before its node was lost, as in a graceful node shutdown. Pure."""
+"""When a workload stopped serving, by its pod and not by the loss of its node. Pure."""
 
 from __future__ import annotations
 
@@ -6,9 +6,12 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import NamedTuple
 
+from hamgr.controller.protection.sightings import Unanswered
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import Obj, is_terminating, name_of
+from hamgr.kube.pod_events import PodEvent, parse_time
 from hamgr.kube.pods import is_ready
+from hamgr.protection.servers import list_servers
 
 
 class OutageStart(NamedTuple):
@@ -31,6 +34,25 @@ def find_outage_start(node: Obj | None, old_pods: Sequence[Obj], next_pods: Sequ
         except ValueError:
             continue
     return min(signs, key=lambda sign: (sign.at, not sign.is_bound), default=None)
+
+
+def find_service_end(
+    served: Obj, pod: Obj, kill: PodEvent | None = None, failure: Unanswered | None = None
+) -> OutageStart | None:
+    """For a pod on a live node. served: the same pod as it last served."""
+    name, signs = name_of(pod), [find_outage_start(None, [pod], ())]
+    for before, server in zip(list_servers(served), list_servers(pod), strict=True):
+        exits = ((server.status.get(key) or {}).get("terminated") or {} for key in ("state", "lastState"))
+        ends = [at for each in exits if (at := parse_time(each.get("finishedAt"))) > (before.running_since or 0.0)]
+        signs += (OutageStart(at, f"container {server.name} ended", False) for at in ends)
+        if kill is not None and kill.container == server.name:
+            at = kill.last_at - server.measure_probe_s("livenessProbe")
+            signs.append(OutageStart(at, f"the liveness probe of pod {name} began to fail", False))
+    if failure is not None and failure.answered_at is not None and not failure.is_refused:
+        signs.append(OutageStart(round(failure.answered_at, 3), f"pod {name} last answered", True))
+    elif failure is not None:
+        signs.append(OutageStart(round(failure.since, 3), f"a connection to pod {name} first failed", False))
+    return min(filter(None, signs), key=lambda sign: (sign.at, not sign.is_bound), default=None)
 
 
 def _list_signs(node: Obj | None, old: Obj | None, next_pods: Sequence[Obj]) -> Iterator[tuple[object, int, str, bool]]:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from hamgr.api.status import Finding, StatusDoc, WorkloadStatus
+from hamgr.cib.options import Values
 from hamgr.cluster.membership import UP
 from hamgr.cluster.memo import Memo
 from hamgr.controller.background import Background
@@ -16,20 +17,36 @@ from hamgr.controller.protection.disk_mover import DiskMover
 from hamgr.controller.protection.failovers import Failovers
 from hamgr.controller.protection.journal import Journal
 from hamgr.controller.protection.kube_reports import KubeReports
+from hamgr.controller.protection.node_bars import NodeBars
 from hamgr.controller.protection.overlaps import Overlaps
+from hamgr.controller.protection.pod_dials import PodDials
+from hamgr.controller.protection.probe_watch import ProbeWatch
+from hamgr.controller.protection.service_watch import ServiceWatch
+from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.view import FailoverView
+from hamgr.fencer.records import FenceRecord
 from hamgr.kube.nodes import FENCED
 from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
 from hamgr.protection.catalog import Catalog
+from hamgr.protection.recovery_setting import explain_report_only
 from hamgr.protection.workloads import Workload
+from hamgr.store.shared import StoredRecord
 
 
 class Protection:
     """Used by the control thread alone."""
 
-    def __init__(self, parts: Parts, leader: Leader, catalog: Catalog, background: Background) -> None:
+    def __init__(
+        self,
+        parts: Parts,
+        leader: Leader,
+        catalog: Catalog,
+        background: Background,
+        reached: StoredRecord | None = None,
+    ) -> None:
+        """reached: where to keep the connections that worked. Without it, no pod is dialed."""
         assert background.kube is not None
         self._parts, self._fences, self._catalog = parts, leader.fences, catalog
         self._images = background.images
@@ -37,10 +54,16 @@ class Protection:
         journal, reports = Journal(parts, background.kube_events.tell), KubeReports(background.kube, parts.wake)
         background.chores.append(reports)
         mover = DiskMover(background.kube, catalog.cache, parts.clock)
-        self.failovers = Failovers(parts, leader, catalog, journal, mover, reports)
+        sightings = Sightings()
+        self._bars = NodeBars(parts, background.kube, catalog, sightings, self._sweeper.find_stale_mount)
+        dials = PodDials(parts, background.kube, catalog, reached, sightings) if reached else None
+        background.chores += filter(None, (self._bars, dials, ProbeWatch(parts, background.kube, catalog, sightings)))
+        watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
+        self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch)
         self._overlaps = Overlaps(catalog, journal)
         self._known, self._namespaces = Memo[set[str]](), Memo[set[str]]()
         self._names: set[str] = set()
+        self._tainted = 0  # nodes
 
     @property
     def is_needed(self) -> bool:
@@ -52,6 +75,10 @@ class Protection:
     def namespaces(self) -> set[str]:
         return self._namespaces.of((self._names,), lambda: {name.partition("/")[0] for name in self._names})
 
+    def note_fence(self, record: FenceRecord) -> None:
+        self.failovers.note_fence(record)
+        self._bars.note_fence(record)
+
     def advance(self) -> bool:
         """Return whether the set of workloads, or the state of a failover, has changed."""
         if not self._catalog.is_complete:
@@ -61,6 +88,8 @@ class Protection:
         has_changed |= self._overlaps.advance()
         self._images.pull_for_replacements(self.failovers.list_waiting_pods())
         workloads = self._catalog.list_workloads()
+        tainted, self._tainted = self._tainted, len(self._sweeper.list_tainted())
+        has_changed |= self._bars.advance() or self._tainted < tainted
         before, self._names = self._names, self._known.of((workloads,), lambda: {each.id for each in workloads})
         return has_changed or (before is not self._names and before != self._names)
 
@@ -68,14 +97,19 @@ class Protection:
         """Note the state of the failovers. Return the function that adds the workloads, in the status's thread."""
         workloads = self._catalog.list_workloads() if self._parts.cluster.file is not None else []
         found = [*self._overlaps.findings, *self._report_taints()]
-        return partial(self._add_to, workloads, self.failovers.take_view(), found)
+        options = self._parts.cluster.options() if workloads else Values({})
+        return partial(self._add_to, workloads, self.failovers.take_view(), options, found)
 
-    def _add_to(self, workloads: list[Workload], view: FailoverView, found: list[Finding], doc: StatusDoc) -> StatusDoc:
+    def _add_to(
+        self, workloads: list[Workload], view: FailoverView, options: Values, found: list[Finding], doc: StatusDoc
+    ) -> StatusDoc:
         outages = (finding for each in workloads for finding in view.list_findings(each, self._catalog.cache))
-        protected = tuple(self._summarize(each, view) for each in workloads)
-        return replace(doc, protected=protected, findings=(*found, *outages, *view.contests, *doc.findings))
+        protected = tuple(self._summarize(each, view, options) for each in workloads)
+        return replace(
+            doc, protected=protected, findings=(*found, *outages, *view.contests, *view.doubts, *doc.findings)
+        )
 
-    def _summarize(self, workload: Workload, view: FailoverView) -> WorkloadStatus:
+    def _summarize(self, workload: Workload, view: FailoverView, options: Values) -> WorkloadStatus:
         return WorkloadStatus(
             id=workload.id,
             replicas=workload.replicas,
@@ -83,6 +117,8 @@ class Protection:
             pods={name_of(pod): node_of(pod) for pod in workload.pods},
             claims=tuple(workload.list_disks(self._catalog.cache)),
             failover=view.describe(workload.id),
+            has_write_probe=workload.has_write_probe,
+            report_only=explain_report_only(workload, options),
         )
 
     def _report_taints(self) -> Iterator[Finding]:
@@ -90,5 +126,5 @@ class Protection:
             name = name_of(node)
             if self._parts.cluster_state.membership(name) in UP or name not in self._parts.cluster.nodes:
                 claim = self._sweeper.find_stale_mount(node)
-                until = f"its kubelet has unmounted claim {claim}" if claim else "it is Ready and its fence has ended"
+                until = f"its kubelet has unmounted claim {claim}" if claim else "it is Ready and the fence has ended"
                 yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)

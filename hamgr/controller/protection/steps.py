@@ -7,7 +7,8 @@
     ready            the next pod is ready
 
 The step depends only on what is seen now, so a new leader continues anywhere, and the loss of the next node simply
-leads back to fencing.
+leads back to fencing. So does a fault of a node that still lives, which `symptoms.py` diagnoses: the old node's, or
+that of the node on which the next pod fails to start.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 
+from hamgr.controller.protection.symptoms import Cause, Fault, Symptoms, diagnose
 from hamgr.kube.objects import Obj, listed_in, name_of
 from hamgr.kube.pods import PodState, explain_unschedulable, has_run, judge_pod, node_of
 from hamgr.kube.volumes import Attachment, Volume
@@ -46,6 +48,7 @@ class Fence(Enum):
     WORKLOAD = auto()  # its own pods and disks, beside any other fence
     NODE = auto()
     POWER = auto()  # the node, by the levels that switch it off
+    SICK = auto()  # its own pods and disks, from a node that lives
 
 
 class DiskAction(Enum):
@@ -104,6 +107,7 @@ class Facts:
     is_old_node_gone: without the Node, the attach-detach controller needs up to a minute to notice a detach.
     may_attach: the pod's node has no stale mount, and no other node has a pod that wants the disks.
     unchanged_s: for how long the reason of the last step has been the same. trouble: why hamgr's last request failed.
+    why_down: why its pod does not serve although it is Ready. move_hold: why it must not leave a live node now.
     """
 
     is_down: bool
@@ -116,6 +120,9 @@ class Facts:
     may_attach: bool = False
     unchanged_s: float = 0.0
     trouble: str = ""
+    symptoms: Symptoms | None = None
+    why_down: str = ""
+    move_hold: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +136,7 @@ class Step:
     fence: Fence | None = None
     disk_actions: tuple[tuple[DiskAction, Disk], ...] = ()
     wants_report: bool = False  # Kubernetes may give the reason only in an Event
+    fault: Fault | None = None
 
 
 def choose_step(facts: Facts) -> Step:
@@ -137,8 +145,23 @@ def choose_step(facts: Facts) -> Step:
     if not facts.is_down:
         return Step(Phase.READY, Owner.APPLICATION)
     if facts.pod is None or not node_of(facts.pod):
-        return _await_scheduling(facts)
-    return _move_disks(facts, node_of(facts.pod)) or _await_start(facts, facts.pod)
+        step = _await_scheduling(facts)
+    else:
+        step = _move_disks(facts, node_of(facts.pod)) or _await_start(facts, facts.pod)
+    fault = diagnose(facts.symptoms) if facts.symptoms else None
+    return step if fault is None else _recover(replace(step, fault=fault), fault, facts.move_hold)
+
+
+def _recover(waiting: Step, fault: Fault, hold: str) -> Step:
+    """The workload is down, which is one sign. It is moved if the fault is a second one, against the node or mount."""
+    if not fault.is_due:
+        return waiting
+    said = waiting.reason.rstrip(".")
+    if fault.cause is Cause.WORKLOAD:
+        return replace(waiting, reason=f"{said}. hamgr does not move it, because {fault.text}", is_trouble=True)
+    if hold:
+        return replace(waiting, reason=f"{said}; {fault.text}. hamgr does not move it now: {hold}", is_trouble=True)
+    return Step(Phase.FENCING, Owner.FENCING, f"{fault.text}: {said}", is_trouble=True, fence=Fence.SICK, fault=fault)
 
 
 def _choose_fence(holder: Holder) -> Step:
@@ -217,7 +240,8 @@ def _move_disks(facts: Facts, node: str) -> Step | None:
 
 def _await_start(facts: Facts, pod: Obj) -> Step:
     judged, report = judge_pod(pod), facts.report
-    why = judged.why or f"pod {name_of(pod)} is ready, but its node {node_of(pod)} is not back yet"
+    awaited = "it has not accepted a connection" if facts.symptoms else f"its node {node_of(pod)} is not back"
+    why = judged.why or facts.why_down or f"pod {name_of(pod)} is ready, but {awaited} yet"
     is_trouble = judged.state in (PodState.BLOCKED, PodState.CRASHING) or judged.restarts > 0
     if (report.is_warning and not is_trouble) or report.reason == "Pulling":
         why = _join(why, report.message)

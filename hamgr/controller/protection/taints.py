@@ -1,11 +1,12 @@
 """Keeps the fence taint on a node until it has reported the unmount, also if its Node object was replaced meanwhile.
 
-The removal goes by the Node objects alone, so it needs no record of the fence.
+The removal goes by the Node objects alone, so it needs no record of the fence. A sick node may never report the
+unmount, so there the taint becomes a preference once it keeps another pod from being scheduled.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
 
@@ -15,6 +16,7 @@ from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.controller.apart import Submit
 from hamgr.controller.parts import Parts
+from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.fencer.unfence import isolate_new_node
 from hamgr.kube.csi_sources import csi_source
@@ -22,11 +24,15 @@ from hamgr.kube.errors import KubeError
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED, has_taint, ready
-from hamgr.kube.objects import ANNOTATION_FENCE, NODE, Obj, annotations_of, name_of, uid_of
-from hamgr.kube.volumes import in_use, volume_of
+from hamgr.kube.objects import ANNOTATION_FENCE, NODE, POD, Obj, annotations_of, name_of, uid_of
+from hamgr.kube.pods import explain_unschedulable, node_of
+from hamgr.kube.sick_taint import STALE_MOUNT, set_sick_taint
+from hamgr.kube.volumes import claims_of, in_use, volume_of
 from hamgr.protection.catalog import Catalog
 
 _EVERY_S = 0.5
+_SOFTEN_EVERY_S = 5.0
+_SCHEDULED_S = 10.0  # after a fence, by when the replacement is created and scheduled
 
 log = structlog.get_logger(__name__)
 
@@ -37,7 +43,7 @@ class TaintSweeper:
     def __init__(self, parts: Parts, catalog: Catalog, kube: Kube, submit: Submit) -> None:
         self._parts, self._catalog, self._kube, self._submit = parts, catalog, kube, submit
         self._running: Future[None] | None = None
-        self._due_at = parts.clock()
+        self._due_at = self._soften_at = parts.clock()
         self._has_isolated = False
         self._tainted = Memo[list[Obj]]()
 
@@ -54,9 +60,37 @@ class TaintSweeper:
             return
         self._due_at, self._has_isolated = self._parts.clock() + _EVERY_S, bool(new)
         busy = {each.target.node for each in records if each.outcome is Outcome.PENDING}.union(new)
-        back = [node for node in self.list_tainted() if name_of(node) not in busy and self._is_back(node)]
+        busy.update(self._list_avoided(records) if self.list_tainted() else ())
+        up = [node for node in self.list_tainted() if name_of(node) not in busy and self._is_up(node)]
+        back = [node for node in up if not self.find_stale_mount(node)]
         if back or new:
             self._running = self._submit(partial(self._send, new, back))
+        elif (sick := [node for node in up if _was_sick(node, records)]) and self._parts.clock() >= self._soften_at:
+            self._soften_at = self._parts.clock() + _SOFTEN_EVERY_S
+            self._running = self._submit(partial(self._soften, sick))
+
+    def _list_avoided(self, records: Sequence[FenceRecord]) -> Iterator[str]:
+        """Yield the sick nodes that must stay closed, because kube-scheduler has yet to see a replacement."""
+        now = self._parts.now()
+        for record in (each for each in records if not each.ended_at or abs(now - each.ended_at) < _SCHEDULED_S):
+            old, left = {pod.uid for pod in record.pods}, [record.target.node] * (record.reason.code == SICK_NODE)
+            for target in (each for each in record.target.protected if each.avoid or left):
+                workload = self._catalog.find_workload(target.name)
+                users = (pod for pod in (workload.pods if workload else ()) if {*target.claims} & {*claims_of(pod)})
+                new = (pod for pod in users if uid_of(pod) not in old and node_of(pod) != record.target.node)
+                if not any(node_of(pod) or explain_unschedulable(pod) for pod in new):
+                    yield from (*target.avoid, *left)
+
+    def _soften(self, nodes: list[Obj]) -> None:
+        """A protected pod that waits keeps the taints, because it would reuse the dead mount."""
+        if any(not node_of(pod) for each in self._catalog.list_workloads() for pod in each.pods):
+            return
+        try:
+            waiting = self._kube.list(POD.collection(), field_selector="spec.nodeName=").items
+            for node in nodes if any("untolerated taint" in explain_unschedulable(pod) for pod in waiting) else ():
+                set_sick_taint(self._kube, node, STALE_MOUNT, in_place_of=FENCED)
+        except KubeError as error:  # the status reports the taint for as long as it stays
+            log.info("fence_taint_not_softened", error=error.message)
 
     def _list_new_nodes(self, records: Sequence[FenceRecord]) -> dict[str, list[FenceRecord]]:
         """Return the Nodes that have registered under a fenced name and are not tainted for it yet, with the fences."""
@@ -68,10 +102,10 @@ class TaintSweeper:
         done = {name: annotations_of(self._catalog.cache.get(NODE, name) or {"metadata": {}}) for name in found}
         return {name: own for name, own in found.items() if ANNOTATION_FENCE not in done[name]}
 
-    def _is_back(self, node: Obj) -> bool:
+    def _is_up(self, node: Obj) -> bool:
         name, parts = name_of(node), self._parts
         is_down = parts.cluster_state.membership(name) in (MembershipState.LOST, MembershipState.FENCED)
-        return not (is_down and name in parts.cluster.nodes) and bool(ready(node)) and not self.find_stale_mount(node)
+        return not (is_down and name in parts.cluster.nodes) and bool(ready(node))
 
     def find_stale_mount(self, node: Obj) -> str:
         """Return a claim that the node has lost but may still mount. A new pod there would reuse that mount."""
@@ -100,3 +134,8 @@ class TaintSweeper:
                 log.info("fence_taint_not_removed", node=name_of(node), error=error.message)
             else:
                 log.info("fence_taint_removed", node=name_of(node))
+
+
+def _was_sick(node: Obj, records: Sequence[FenceRecord]) -> bool:
+    last = next((each for each in records if each.target.node == name_of(node)), None)
+    return last is not None and last.reason.code == SICK_NODE

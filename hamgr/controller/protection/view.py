@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from hamgr.api.status import CRITICAL, FAILOVER_PHASES, WARNING, FailoverStatus, Finding
 from hamgr.controller.protection.facts import explain_missing_pod, find_next_pod
 from hamgr.controller.protection.steps import Facts, choose_step
 from hamgr.kube.cache import Cache
-from hamgr.kube.objects import Obj
+from hamgr.kube.objects import Obj, uid_of
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.protection.workloads import Workload
 
@@ -19,20 +20,32 @@ def is_serving(pod: Obj, dead_nodes: frozenset[str]) -> bool:
     return is_ready(pod) and node_of(pod) not in dead_nodes
 
 
+class ObservedOutage(NamedTuple):
+    """An outage in which hamgr moves nothing. is_planned: its pod was deleted a moment ago, as in a rollout."""
+
+    node: str
+    reason: str
+    is_planned: bool
+
+
 @dataclass(frozen=True, slots=True)
 class FailoverView:
-    """running: by workload, each lost node with the state of its failover. last: the last finished one.
+    """running: by workload, each node on which it is down with the state of its failover. last: the last finished one.
 
     contests: of the failovers that wait because several pods could take a disk.
+    failed_pods: the UIDs of Ready pods that do not serve. doubts: about pods that may not serve.
     """
 
     dead_nodes: frozenset[str]
     running: Mapping[str, Sequence[tuple[str, FailoverStatus]]]
     last: Mapping[str, FailoverStatus]
     contests: Sequence[Finding] = ()
+    observed: Mapping[str, Sequence[ObservedOutage]] = field(default_factory=dict)
+    failed_pods: frozenset[str] = frozenset()
+    doubts: Sequence[Finding] = ()
 
     def is_serving(self, pod: Obj) -> bool:
-        return is_serving(pod, self.dead_nodes)
+        return is_serving(pod, self.dead_nodes) and not (self.failed_pods and uid_of(pod) in self.failed_pods)
 
     def describe(self, workload: str) -> FailoverStatus | None:
         last, running = self.last.get(workload), [state for _, state in self.running.get(workload, ())]
@@ -47,7 +60,13 @@ class FailoverView:
         for node, state in running:
             text = f"{name} is down on {node} ({state.phase}): {state.reason}"
             yield Finding("workload-down", text, WARNING if serving else CRITICAL, name, node)
-        if not running and serving < workload.replicas and (claims := workload.list_disks(cache)):
+        observed = self.observed.get(name, ()) if serving < workload.replicas else ()
+        for outage in observed:
+            where = f" and is down on {outage.node}" if outage.node else ""
+            text = f"{name} has {serving} of {workload.replicas} pods ready{where}: {outage.reason}"
+            severity = WARNING if serving or outage.is_planned else CRITICAL
+            yield Finding("workload-not-ready", text, severity, name, outage.node)
+        if not (running or observed) and serving < workload.replicas and (claims := workload.list_disks(cache)):
             pod = find_next_pod(workload, claims)
             pod = None if pod is None or self.is_serving(pod) else pod
             why = choose_step(Facts(is_down=True, pod=pod, why_no_pod=explain_missing_pod(workload))).reason

@@ -8,12 +8,12 @@ from dataclasses import replace
 from hamgr.api.exits import Exit
 from hamgr.api.requests import Sample
 from hamgr.cluster.membership import UP
-from hamgr.controller.fencing.describe import node_target
+from hamgr.controller.fencing.describe import make_workload_target
 from hamgr.controller.fencing.protected_targets import make_current_judge
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests.refusal import Refusal
 from hamgr.fencer.records import Target
-from hamgr.kube.objects import name_of
+from hamgr.kube.objects import name_of, uid_of
 from hamgr.kube.pods import is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
@@ -51,14 +51,8 @@ def _make_target(parts: Parts, catalog: Catalog, placement: Placement) -> Target
         raise Refusal(f"cannot fence {placement.name}: {'; '.join(judge.find_refusals(placement))}", Exit.ERROR)
     if protected.contested:
         raise Refusal(f"cannot fence {placement.name}: {protected.contested}", Exit.ERROR)
-    users = (pod for pod in placement.pods if placement.claims.intersection(claims_of(pod)))
-    return replace(
-        node_target(node, (), (), (), parts.observations),
-        pods=tuple((placement.namespace, name_of(pod)) for pod in users),
-        protected=(protected,),
-        alive=parts.cluster_state.membership(node) in UP,
-        ordered=True,
-    )
+    can_stop = parts.cluster_state.membership(node) in UP and parts.unkillable.isdisjoint(map(uid_of, placement.users))
+    return replace(make_workload_target(parts, placement, protected), alive=can_stop, ordered=True)
 
 
 def sample_readiness(catalog: Catalog | None) -> list[Sample]:

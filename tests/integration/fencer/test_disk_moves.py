@@ -9,6 +9,7 @@ from fixtures.fence_world import FIRST_DISK, wipe
 from fixtures.leader_world import at_once
 from fixtures.mortality import Fate, MortalKube
 from fixtures.protected_world import ProtectedWorld, make_volume
+from fixtures.sick_world import SickWorld
 
 from hamgr.controller.protection.disk_mover import move_disks, take_back
 from hamgr.controller.protection.kube_reports import KubeReports
@@ -115,6 +116,29 @@ def test_a_node_that_registers_again_stays_tainted_until_it_reports_the_unmount(
         assert sweep(world.kube)
         world.set_node("n3", ready="True", in_use=())
         assert [sweep(world.kube), sweep(world.kube)] == [False, False]
+
+
+def test_a_sick_nodes_fence_taint_becomes_a_preference_once_it_keeps_another_pod_waiting():
+    leader, waiting = SickWorld(), []
+    leader.back_off()
+    leader.pass_time(1)
+    leader.finish_move(2, "n2")
+    leader.kube.change(
+        NODE, "n3", spec={"taints": [FENCE_TAINT]}, status={"volumesInUse": [make_volume("db").unique_name]}
+    )
+    kube = SimpleNamespace(
+        list=lambda *_, **__: SimpleNamespace(items=waiting),
+        patch_merge=lambda _path, patch: leader.kube.change(NODE, "n3", spec=patch["spec"]),
+    )
+
+    def sweep():
+        TaintSweeper(leader.parts, leader.catalog, kube, at_once).advance(leader.leader.fences.records)
+        return [each["effect"] for each in leader.kube.find(NODE, "n3")["spec"]["taints"]]
+
+    assert sweep() == ["NoSchedule"]
+    refusal = {"type": "PodScheduled", "reason": "Unschedulable", "message": "1 node(s) had untolerated taint"}
+    waiting.append({"status": {"conditions": [refusal]}})
+    assert sweep() == ["PreferNoSchedule"]
 
 
 def test_the_latest_event_of_kubernetes_is_read(world):

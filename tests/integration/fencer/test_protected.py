@@ -325,3 +325,9 @@ def test_a_fence_from_a_restored_store_leaves_the_pod_of_a_node_that_has_rejoine
     assert (record.outcome, record.tried[-1].code) == (Outcome.FAILED, "outdated")
     assert ("data-next" in world.pods(), len(world.attachments())) == (True, 2)
     assert (world.in_use(), has_taint(world.get_node("n1"), FENCED)) == ([FIRST_DISK.unique_name], False)
+
+
+def test_a_fence_closes_sick_nodes_to_the_replacement_and_ignores_a_deleted_one(world):
+    record = fence(world, replace(DATA, avoid=("deleted", "n2")))
+    assert (record.outcome, record.skipped) == (Outcome.SUCCEEDED, {})
+    assert has_taint(world.kube.get(NODE.path("n2")), FENCED)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from fixtures.leader_world import FILE, World, cluster_file
+from fixtures.sick_world import SickWorld
 from scheduler.cibs import Case, clone, fence_device, primitive, xml
 
 from hamgr.cib import options
@@ -231,6 +232,15 @@ def fence_delay(text: str) -> float:
     return priority_delay_s(world.cluster.cib(), node, int(world.time))
 
 
+def count_moves(text: str) -> int:
+    """How often a protected workload is moved that crashes on a live node."""
+    world = SickWorld()
+    world.leader.configure(cluster_file(f"cluster: test\noptions: {{{text}}}\nfencing: {{levels: [volume]}}\n"))
+    world.back_off()
+    world.pass_time()
+    return len(world.list_moves())
+
+
 LIMITS = {
     "batch-limit": (lambda: limited("batch-limit", ""), lambda: limited("batch-limit", "2")),
     "node-action-limit": (lambda: limited("node-action-limit", ""), lambda: limited("node-action-limit", "2")),
@@ -241,12 +251,14 @@ CONTROLLER: dict[str, Callable[[str], object]] = {
     "start-failure-is-fatal": after_a_failed_start,
     "fencing-timeout": level_timeouts,
     "priority-fencing-delay": fence_delay,
+    "workload-recovery": count_moves,
 }
 CONTROLLER_VALUES = {
     "cluster-recheck-interval": "20s",
     "start-failure-is-fatal": "false",
     "fencing-timeout": "45s",
     "priority-fencing-delay": "15s",
+    "workload-recovery": "report",
 }
 
 

@@ -18,6 +18,7 @@ from hamgr.fencer.status_view import as_status
 from hamgr.kube.fence_taint import FENCE_TAINT
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD, VOLUME_ATTACHMENT
 from hamgr.protection.fenceability import Fenceability
+from hamgr.protection.workloads import Workload
 
 DB = "default/deployment/db"
 HANGS = reason("request-hangs", request="delete pod default/db-1")
@@ -319,7 +320,7 @@ def test_an_incident_does_not_grow_when_the_node_returns(world):
 
 
 def test_healthy_workloads_are_not_looked_at(world, monkeypatch):
-    monkeypatch.setattr(world.catalog, "_read", None)
+    monkeypatch.setattr(Workload, "list_disks", None)
     assert world.failovers.advance() is False
 
 

@@ -16,6 +16,7 @@ WHOLE_KEYS = {
     "kubernetes",
     "leader",
     "protected",
+    "reached",
     "status",
     "writes",
 }

@@ -1,0 +1,106 @@
+"""Marks sick nodes with a taint, so that kube-scheduler and the verdict avoid them.
+
+The taint is the only record. It has the cause and the time, so a bar outlasts a leader, and an operator can lift it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from hamgr.api.status import Finding
+from hamgr.cluster.memo import Memo
+from hamgr.controller.chore import Chore
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.sightings import Sightings
+from hamgr.controller.protection.symptoms import Cause
+from hamgr.fencer.reasons import SICK_NODE
+from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.kube import sick_taint
+from hamgr.kube.errors import Conflict, NotFound
+from hamgr.kube.gateway import Kube
+from hamgr.kube.nodes import SICK
+from hamgr.kube.objects import NODE, Obj, name_of
+from hamgr.kube.pod_events import parse_time
+from hamgr.kube.sick_taint import explain_bad_condition, explain_sickness, find_sick_taint, set_sick_taint
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.recovery_setting import explain_report_only
+
+BAR_S = 600.0
+
+
+class NodeBars(Chore):
+    """`advance` and `note_fence` belong to the control thread."""
+
+    def __init__(
+        self, parts: Parts, kube: Kube, catalog: Catalog, sightings: Sightings, find_stale_mount: Callable[[Obj], str]
+    ) -> None:
+        super().__init__()
+        self._parts, self._kube, self._catalog, self._sightings = parts, kube, catalog, sightings
+        self._find_stale_mount = find_stale_mount
+        self._marked = Memo[set[str]]()
+        self._failed_starts: set[str] = set()  # nodes that have yet to get their taint
+        self._may_bar: bool | None = None  # None: the taints stay as they are
+        self._is_wanted = Memo[bool]()
+        self._reported = self.findings
+
+    def advance(self) -> bool:
+        """Note whether hamgr may move any workload. Return whether the findings have changed."""
+        cluster, workloads = self._parts.cluster, self._catalog.list_workloads()
+        if cluster.file is None:
+            self._may_bar = None if workloads else False
+        else:
+            options = cluster.options()
+            moves_any = (not explain_report_only(each, options) for each in workloads)
+            is_wanted = self._is_wanted.of((workloads, options), lambda: any(moves_any))
+            self._may_bar = None if options.maintenance else is_wanted
+        before, self._reported = self._reported, self.findings
+        return before != self._reported
+
+    def note_fence(self, record: FenceRecord) -> None:
+        is_failed_start = record.reason.code == SICK_NODE and record.reason.data.get("cause") == Cause.FAILED_START
+        if is_failed_start and record.outcome is Outcome.PENDING:
+            self._failed_starts.add(record.target.node)
+            self.wake()
+
+    def run_once(self) -> None:
+        cache = self._catalog.cache
+        marked = self._marked.of((cache.changes(NODE),), self._list_marked)
+        names = sorted(marked.union(self._failed_starts, self._sightings.pod_networks))
+        nodes = [node for name in names if (node := cache.get(NODE, name))]
+        self.findings = tuple(finding for node in nodes for finding in _report(node))
+        for node in nodes if self._may_bar is not None else ():
+            with suppress(Conflict, NotFound):
+                if (value := self._choose_value(node)) != find_sick_taint(node).get("value", ""):
+                    set_sick_taint(self._kube, node, value)
+                    self.news += [("node_barred", f"node {name_of(node)} gets the taint {SICK}={value}")] * bool(value)
+                self._failed_starts.discard(name_of(node))
+
+    def _list_marked(self) -> set[str]:
+        nodes = self._catalog.cache.list(NODE)
+        return {name_of(node) for node in nodes if find_sick_taint(node) or explain_bad_condition(node)}
+
+    def _choose_value(self, node: Obj) -> str:
+        taint, works = find_sick_taint(node), self._sightings.pod_networks.get(name_of(node))
+        value = taint.get("value")
+        is_recent = abs(self._parts.now() - parse_time(taint.get("timeAdded"))) < BAR_S
+        if value == sick_taint.STALE_MOUNT and self._find_stale_mount(node):
+            return sick_taint.STALE_MOUNT
+        if not self._may_bar:
+            return ""
+        if works is False or (value == sick_taint.POD_NETWORK and works is None and is_recent):
+            return sick_taint.POD_NETWORK
+        if name_of(node) in self._failed_starts or (value == sick_taint.FAILED_START and is_recent):
+            return sick_taint.FAILED_START
+        return sick_taint.CONDITION if explain_bad_condition(node) else ""
+
+
+def _report(node: Obj) -> Iterator[Finding]:
+    if why := explain_sickness(node):
+        name, remedy = name_of(node), "Repair or reboot the node, and hamgr removes the taint"
+        if find_sick_taint(node).get("value") == sick_taint.FAILED_START:
+            remedy = (
+                f"Check its CSI and network plugins. The taint ends after {BAR_S / 60:g} minutes, or with "
+                f"`kubectl taint node {name} {SICK}-`"
+            )
+        yield Finding("node-sick", f"failovers avoid node {name} (taint {SICK}), because {why}. {remedy}", node=name)

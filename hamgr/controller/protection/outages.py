@@ -1,0 +1,126 @@
+"""Records when a protected workload's outage begins and ends."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import Any
+
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.facts import list_fenced_pods
+from hamgr.controller.protection.failover import Failover
+from hamgr.controller.protection.holders import Holders, Loss
+from hamgr.controller.protection.journal import Journal
+from hamgr.controller.protection.outage_start import OutageStart, find_outage_start
+from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
+from hamgr.controller.protection.steps import Owner
+from hamgr.controller.protection.view import is_serving
+from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.kube.objects import NODE, POD, Obj, name_of, namespace_of, uid_of
+from hamgr.kube.pods import ended_cleanly, node_of
+from hamgr.kube.volumes import claims_of
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.servers import is_probed
+from hamgr.protection.workloads import Workload
+
+_CAUSES = {
+    Loss.LOST: "{} is lost",
+    Loss.FENCED: "{} is lost",
+    Loss.KUBELET: "the kubelet of {} has failed",
+    Loss.DELETED: "the Node object {} was deleted",
+    None: "its pod on {} is fenced",
+}
+
+
+class Outages:
+    """Used by the control thread alone."""
+
+    def __init__(self, parts: Parts, catalog: Catalog, journal: Journal, watch: ServiceWatch) -> None:
+        self._parts, self._catalog, self._journal, self._watch = parts, catalog, journal, watch
+
+    def record_interruption(self, failover: Failover, found: Interruption) -> None:
+        """Record an outage on a live node, with what the next leader must know about the pod."""
+        failover.is_planned, failover.step = found.is_planned, replace(failover.step, owner=Owner.APPLICATION)
+        data = _encode_start(found.start) | ({} if found.is_planned else {"unasked": True})
+        if found.pod is not None:
+            failover.old_pod = data["pod"], data["pod_uid"] = name_of(found.pod), uid_of(found.pod)
+            if service := self._watch.find_service(failover.workload, found.pod):
+                data |= {"served_s": round(service.longest_s), "restarts": service.restarts}
+        self._journal.record_down(failover, found.workload, found.why, **data)
+
+    def follow(
+        self, failover: Failover, workload: Workload | None, holders: Holders, taking: list[FenceRecord]
+    ) -> None:
+        """Record the outage's beginning or end. It lasts while a claim that is wanted has no serving pod."""
+        wanted = failover.claims & self._list_wanted_claims(failover, workload) if workload else set()
+        fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
+        if failover.is_down:  # though its node is back, a running fence may still delete the pod
+            fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
+        if failover.served is not None:
+            for pod in (pod for pod in pods if uid_of(pod) == failover.old_pod[1]):
+                self._watch.inherit(failover.workload, pod, *failover.served)
+            failover.served = None
+        ready = (pod for pod in pods if uid_of(pod) not in fenced and is_serving(pod, holders.dead_nodes))
+        serving = filter(self._watch.is_back, ready) if failover.is_down else ready
+        users = {claim: pod for pod in serving for claim in claims_of(pod)}
+        was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
+        if workload is not None and failover.is_down and not was_down:
+            cause = _CAUSES[holders.losses.get(failover.source)]
+            unasked = {"unasked": True} if failover.source in holders.losses else {}
+            start = self._describe_start(failover, workload)
+            self._journal.record_down(failover, workload, cause.format(failover.source), **start, **unasked)
+        elif was_down and not failover.is_down and not wanted:
+            self._journal.record_up(failover, workload, "")
+        elif was_down and not failover.is_down:
+            pod, own = users[min(wanted)], filter(failover.is_recent, taking)
+            is_proved = any(each.proofs or _has_released(each, wanted) for each in own)
+            is_proved = is_proved or self._has_old_pod_ended(failover, namespace_of(pod))
+            self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, probed=is_probed(pod))
+
+    def _list_wanted_claims(self, failover: Failover, workload: Workload) -> set[str]:
+        """A claim has no replica count, and after a fence its operator may take a while to create the next pod."""
+        if workload.template or failover.is_observed:
+            return self._watch.list_wanted_claims(workload)
+        return set(workload.list_disks(self._catalog.cache))
+
+    def _describe_start(self, failover: Failover, workload: Workload) -> dict[str, Any]:
+        cache, source = self._catalog.cache, failover.source
+
+        def is_user(pod: Obj) -> bool:
+            return namespace_of(pod) == workload.namespace and not failover.claims.isdisjoint(claims_of(pod))
+
+        old = [pod for pod in workload.pods if node_of(pod) == source and is_user(pod)]
+        if not old:
+            known = (*cache.list(POD, workload.namespace), *cache.list_departed(POD))
+            old = [pod for pod in known if node_of(pod) == source and is_user(pod)]
+        node = cache.get(NODE, source) or cache.last_seen(NODE, source)
+        found = find_outage_start(node, old, list(filter(is_user, workload.pods)))
+        if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):
+            return {"since": round(failover.fenced_at, 3), "since_by": "its fence began", "bound": True}
+        return _encode_start(found)
+
+    def _has_old_pod_ended(self, failover: Failover, namespace: str) -> bool:
+        """Return whether its kubelet has reported the end of the pod that served, which needs no fence as a proof."""
+        (name, uid), cache = failover.old_pod, self._catalog.cache
+        known = (find(POD, name, namespace) for find in (cache.get, cache.last_seen))
+        return any(pod is not None and uid_of(pod) == uid and ended_cleanly(pod) for pod in known)
+
+
+def _encode_start(start: OutageStart | None) -> dict[str, Any]:
+    return {} if start is None else {"since": start.at, "since_by": start.by, "bound": start.is_bound}
+
+
+def _may_delete(record: FenceRecord, failover: Failover, pod: Obj) -> bool:
+    """Return whether a running fence has listed the pod, or has yet to list the pods of its workload and node."""
+    if record.outcome is not Outcome.PENDING:
+        return False
+    if record.discovered:
+        return any(each.uid == uid_of(pod) for each in record.pods)
+    return record.target.node == node_of(pod) and any(
+        each.name == failover.workload for each in record.target.protected
+    )
+
+
+def _has_released(record: FenceRecord, claims: Collection[str]) -> bool:
+    released = {proof.subject for proof in record.released}
+    return any(volume.claim in claims and volume.pv in released for volume in record.volumes)

@@ -1,0 +1,275 @@
+"""Finds out whether protected pods accept connections.
+
+A server gets one connection after each start, one an hour, and more only while its pod or node is suspected. Between
+those, the pods are asked in turn at a closed port, which their servers do not notice.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+from math import inf
+
+from hamgr.api.status import Finding, some_of
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.memo import Memo
+from hamgr.controller.chore import Chore
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.pod_networks import Dial, PodNetworks, has_address
+from hamgr.controller.protection.sightings import Reached, Sightings, Unanswered, name_run, name_server
+from hamgr.kube.affinity import matches_selector
+from hamgr.kube.at_once import AT_ONCE, at_once
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.gateway import Kube
+from hamgr.kube.kubelets import Heard
+from hamgr.kube.nodes import ready
+from hamgr.kube.objects import NETWORK_POLICY, NODE, SERVICE, Obj, fingerprint, labels_of, name_of, namespace_of, uid_of
+from hamgr.kube.pod_ports import CLOSED_PORT, dial_pod
+from hamgr.kube.pods import address_of, is_ready, node_of
+from hamgr.kube.sick_taint import POD_NETWORK, explain_bad_condition, find_sick_taint
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.servers import find_port
+from hamgr.protection.workloads import Workload
+from hamgr.store.errors import Unreadable
+from hamgr.store.shared import StoredRecord
+
+KEY = "reached"
+_IDLE_S, _BUSY_S = 2.0, 0.5
+_RARELY_S = 3600.0
+_SUSPECTED_S, _MANY, _STILL_SUSPECTED_S = 10.0, 30, 60.0  # between accepted connections, before and after so many
+_RETRY_SHARE, _LONGEST_RETRY_S = 0.1, 5.0  # the pause after a failure grows with the failure's age
+_NEVER_REACHED_S = 300.0  # the longest such pause for a port that has never answered
+_KNOCKS = 4  # in one round
+_KNOCK_AGAIN_S = 120.0  # after a knock has failed although the server answers
+_SHORTLY_S = 15.0
+_POLICIES_LAST_S = 5.0
+_EXCUSED_S = 600.0  # then hamgr takes the NetworkPolicy as intended, and forgets that the port ever answered
+
+
+@dataclass(eq=False, slots=True)
+class _Target:
+    """One run of a server. Times are seconds since the epoch."""
+
+    pod: Obj
+    run: str
+    due_at: float
+    dialed_at: float = -inf
+    answered_at: float = -inf
+    accepted: int = 0  # connections since its last quiet hour
+    failing_since: float | None = None
+    failure: Unanswered | None = None
+    knock_failed_at: float = -inf  # a NetworkPolicy may admit only the server's port
+
+
+class PodDials(Chore):
+    """The store has the connections that worked, because the next leader may begin after the fault."""
+
+    pause_s = _BUSY_S
+
+    def __init__(
+        self,
+        parts: Parts,
+        kube: Kube,
+        catalog: Catalog,
+        record: StoredRecord,
+        sightings: Sightings,
+        dial: Dial = dial_pod,
+    ) -> None:
+        super().__init__()
+        self._parts, self._kube, self._catalog, self._record = parts, kube, catalog, record
+        self._sightings, self._dial = sightings, dial
+        self._networks = PodNetworks(parts, kube, dial)
+        self._stored: dict[str, Reached] | None = None
+        self._reached: dict[str, Reached] = {}
+        self._followed: list[Workload] = []
+        self._targets: dict[str, _Target] = {}  # by pod UID
+        self._to_knock: deque[str] = deque()
+        self._policies: dict[str, tuple[float, list[Obj] | None]] = {}  # by namespace; None: they may not be read
+        self._nodes = Memo[tuple[set[str], set[str], set[str]]]()
+
+    def run_once(self) -> None:
+        self.pause_s = _IDLE_S
+        if not self._catalog.is_complete or not (self._catalog.list_workloads() or self._followed):
+            return
+        if self._stored is None:
+            self._stored = self._load()
+            self._reached = dict(self._stored)
+        self._follow_pods()
+        sound, ailing, barred = self._nodes.of((self._catalog.cache.changes(NODE),), self._sort_nodes)
+        unheard = self._parts.observations.list_unheard()
+        cut_off = {node for node, works in self._sightings.pod_networks.items() if not works}
+        try:
+            self._connect(ailing | barred | unheard | cut_off)
+        finally:
+            self._publish()
+        failing = [each for each in self._targets.values() if each.failure and not each.failure.excuse]
+        silent = {node_of(each.pod) for each in failing if each.failure and not each.failure.is_refused}
+        self._test_networks(silent | barred | unheard, sound)
+        if self._knock() or failing or unheard.difference(self._sightings.pod_networks):
+            self.pause_s = _BUSY_S
+        if self._reached != self._stored:
+            self._record.update(lambda _: {name: list(each) for name, each in self._reached.items()})
+            self._stored = dict(self._reached)
+
+    def _load(self) -> dict[str, Reached]:
+        reached = {}
+        with suppress(Unreadable):
+            for name, value in self._record.read().items():
+                match value:
+                    case [int(port), str(run), str(policies)] if 0 < port < 1 << 16:
+                        reached[name] = Reached(port, run, policies)
+        return reached
+
+    def _sort_nodes(self) -> tuple[set[str], set[str], set[str]]:
+        """Return the Ready nodes, those that report a fault, and those that are barred for their pod network."""
+        nodes = {name_of(node): node for node in self._catalog.cache.list(NODE)}
+        return (
+            {name for name, node in nodes.items() if ready(node)},
+            {name for name, node in nodes.items() if ready(node) is False or explain_bad_condition(node)},
+            {name for name, node in nodes.items() if find_sick_taint(node).get("value") == POD_NETWORK},
+        )
+
+    def _follow_pods(self) -> None:
+        if (workloads := self._catalog.list_workloads()) is self._followed:
+            return
+        before, self._targets, self._followed = self._targets, {}, workloads
+        for pod in (pod for each in workloads for pod in each.pods):
+            target = before.get(uid_of(pod))
+            if target is None or target.pod is not pod:
+                if not has_address(pod):
+                    continue
+                run, reached = name_run(pod), self._reached.get(name_server(pod))
+                if target is None or target.run != run:
+                    target = _Target(pod, run, self._parts.now() + _RARELY_S if reached and reached.run == run else 0.0)
+                elif is_ready(pod) != is_ready(target.pod):
+                    target.due_at, target.failing_since, target.failure = 0.0, None, None
+                target.pod = pod
+            self._targets[uid_of(pod)] = target
+        if len(self._reached) > len(self._targets):
+            kept = {f"{each.namespace}/{claim}" for each in workloads for claim in each.list_disks(self._catalog.cache)}
+            kept.update(name_server(each.pod) for each in self._targets.values())
+            self._reached = {name: each for name, each in self._reached.items() if name in kept}
+
+    def _is_worth_asking(self, target: _Target) -> bool:
+        """The kubelet already reports an unready pod, and a lost node would only cost a timeout."""
+        node, parts = node_of(target.pod), self._parts
+        is_lost = parts.cluster_state.membership(node) in (MembershipState.LOST, MembershipState.FENCED)
+        return is_ready(target.pod) and (not is_lost or parts.observations.is_only_sick(node))
+
+    def _knock(self) -> bool:
+        """Ask the next pods at a closed port. Return whether one has fallen silent."""
+        self._to_knock = self._to_knock or deque(self._targets)
+        uids = [self._to_knock.popleft() for _ in range(min(_KNOCKS, len(self._to_knock)))]
+        for target in filter(None, map(self._targets.get, uids)):
+            is_reached, now = (
+                target.failing_since is None and name_server(target.pod) in self._reached,
+                self._parts.now(),
+            )
+            if not (is_reached and now - target.knock_failed_at >= _KNOCK_AGAIN_S and self._is_worth_asking(target)):
+                continue
+            if self._dial(address_of(target.pod), CLOSED_PORT) in (Heard.ANSWER, Heard.REFUSAL):
+                target.answered_at, target.knock_failed_at = now, -inf
+                continue
+            is_news, target.knock_failed_at = target.knock_failed_at == -inf, now
+            target.due_at = 0.0 if is_news else target.due_at
+            return is_news
+        return False
+
+    def _connect(self, suspected_nodes: Collection[str]) -> None:
+        now, probe_events = self._parts.now(), self._sightings.probe_events
+
+        def is_due(uid: str, target: _Target) -> bool:
+            if now >= target.due_at:
+                return True
+            has_failed_probe = any(each.last_at > target.dialed_at for each in probe_events.get(uid, ()))
+            is_suspected = has_failed_probe or (bool(suspected_nodes) and node_of(target.pod) in suspected_nodes)
+            pause_s = _SUSPECTED_S if target.accepted < _MANY else _STILL_SUSPECTED_S
+            return is_suspected and target.failing_since is None and now - target.dialed_at >= pause_s
+
+        due = [each for uid, each in self._targets.items() if is_due(uid, each) and self._is_worth_asking(each)]
+        due.sort(key=lambda each: (name_server(each.pod) not in self._reached, each.dialed_at))
+        ports = {each: port for each in due[:AT_ONCE] if (port := self._find_port(each))}
+        policies = {each: self._list_policies(each.pod) for each in ports}  # first, because this can fail
+        answers = at_once(lambda each: self._dial(address_of(each.pod), ports[each]), ports)
+        for (target, port), heard in zip(ports.items(), answers, strict=True):
+            self._note_answer(target, port, heard, policies[target], now)
+
+    def _find_port(self, target: _Target) -> int | None:
+        name = name_server(target.pod)
+        port = find_port(target.pod, self._catalog.cache.list(SERVICE, namespace_of(target.pod)))
+        if name in self._reached and self._reached[name].port != port:
+            del self._reached[name]
+        if port is None:
+            target.due_at, target.failure = self._parts.now() + _NEVER_REACHED_S, None
+            target.dialed_at = self._parts.now()
+        return port
+
+    def _note_answer(
+        self, target: _Target, port: int, heard: Heard | None, policies: list[Obj] | None, began: float
+    ) -> None:
+        name = name_server(target.pod)
+        digest = fingerprint([each["spec"] for each in policies])[:8] if policies else ""
+        target.accepted = target.accepted + (heard is Heard.ANSWER) if began - target.dialed_at < _RARELY_S else 0
+        target.dialed_at = began
+        if heard is Heard.ANSWER:
+            self._reached[name] = Reached(port, target.run, digest)
+            target.knock_failed_at = -inf if target.failure else target.knock_failed_at
+            target.answered_at, target.due_at = began, began + _RARELY_S
+            target.failing_since = target.failure = None
+            return
+        target.failing_since = since = target.failing_since or began
+        excuse = "hamgrd could not open a socket" if heard is None else ""
+        if policies is None:
+            excuse = "hamgrd may not list the NetworkPolicies that could be the cause"
+        elif policies and name in self._reached and self._reached[name].policies != digest:
+            excuse = f"NetworkPolicy {some_of(list(map(name_of, policies)))} is new or has changed"
+        if excuse and began - since > _EXCUSED_S:
+            self._reached.pop(name, None)
+        if name in self._reached:
+            answered_at = target.answered_at if since - target.answered_at < _SHORTLY_S else None
+            target.failure = Unanswered(port, since, heard is Heard.REFUSAL, answered_at, excuse)
+            target.due_at = began + min((began - since) * _RETRY_SHARE, _LONGEST_RETRY_S)
+        else:
+            share = _RETRY_SHARE if heard is Heard.REFUSAL else 1.0  # a refusal costs no time
+            target.failure, target.due_at = None, began + min((began - since) * share, _NEVER_REACHED_S)
+
+    def _list_policies(self, pod: Obj) -> list[Obj] | None:
+        """Return the NetworkPolicies that limit who reaches the pod, or None without the right. Raises KubeError."""
+        namespace, now = namespace_of(pod), self._parts.clock()
+        read_at, listed = self._policies.get(namespace, (-inf, None))
+        if now - read_at >= _POLICIES_LAST_S:
+            try:
+                listed = self._kube.list(NETWORK_POLICY.collection(namespace)).items
+            except Forbidden:
+                listed = None
+            self._policies[namespace] = now, listed
+        return None if listed is None else [each for each in listed if _limits_ingress(each["spec"], pod)]
+
+    def _test_networks(self, suspected: set[str], sound: set[str]) -> None:
+        found: dict[str, bool] = {}
+        try:
+            found = self._networks.test_nodes(suspected, sound)
+        finally:
+            if found != self._sightings.pod_networks:
+                self._sightings.pod_networks = found
+                self._parts.wake()
+
+    def _publish(self) -> None:
+        sightings = self._sightings
+        unanswered = {uid: each.failure for uid, each in self._targets.items() if each.failure}
+        if unanswered != sightings.unanswered or self._reached != sightings.reached:
+            sightings.reached, sightings.unanswered = dict(self._reached), unanswered
+            self._parts.wake()
+        closed = sorted(namespace for namespace, (_, listed) in self._policies.items() if listed is None)
+        text = (
+            f"hamgrd may not list NetworkPolicies in namespace {some_of(closed)}, so it does not move a pod there that "
+            "stops accepting connections. Upgrade the chart, or apply config/rbac.yaml of this version"
+        )
+        self.notices = (Finding("network-policies-unseen", text),) if closed else ()
+
+
+def _limits_ingress(policy: Obj, pod: Obj) -> bool:
+    is_for_ingress = "Ingress" in (policy.get("policyTypes") or ["Ingress"])
+    return is_for_ingress and matches_selector(policy.get("podSelector") or {}, labels_of(pod))

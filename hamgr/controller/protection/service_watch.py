@@ -1,0 +1,309 @@
+"""Knows which protected pods serve, and notices when a claim has none that does, whatever the cause."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass, replace
+
+import structlog
+
+from hamgr.api.status import Finding
+from hamgr.controller.parts import Parts
+from hamgr.controller.protection.outage_start import OutageStart, find_service_end
+from hamgr.controller.protection.probe_watch import is_about_ready_run
+from hamgr.controller.protection.sightings import Sightings, name_server
+from hamgr.kube.nodes import ready
+from hamgr.kube.objects import NODE, POD, STATEFUL_SET, Obj, controller_of, is_terminating, name_of, uid_of
+from hamgr.kube.pod_events import PodEvent
+from hamgr.kube.pods import PodState, is_ready, judge_pod, node_of
+from hamgr.kube.sick_taint import POD_NETWORK, explain_bad_condition, find_sick_taint
+from hamgr.kube.volumes import claims_of, claims_of_set
+from hamgr.kube.workloads import find_parent
+from hamgr.protection.catalog import Catalog
+from hamgr.protection.servers import count_restarts, is_probed, list_servers
+from hamgr.protection.workloads import Workload
+
+STEADY_S = 60.0  # a server that has run for so long was no part of a crash loop
+FIRST_START_S = 60.0  # a workload that was not seen serving is down after so long
+_DELETION_S = 0.5  # by then the watches show whether the workload was scaled down or deleted
+_DOUBT_S = 10.0  # by then a pod has been dialed, and a silent pod's node has been tested
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(slots=True)
+class Service:
+    """The last pod that served a claim.
+
+    since: when its present run began to serve. longest_s: of its earlier runs. restarts: before its present crashes.
+    """
+
+    pod: Obj
+    since: float | None
+    restarts: int
+    longest_s: float = 0.0
+    is_confirmed: bool = False  # without a probe, even a pod that crashes at once is Ready for a moment
+    has_failed: bool = False  # it has stopped serving without being deleted
+
+    def has_restarted(self, pod: Obj) -> bool:
+        """A quick restart can fall between two reports of the kubelet. pod: the same one now."""
+        return self.since is not None and count_restarts(pod) > count_restarts(self.pod)
+
+    def end_run(self, now: float) -> None:
+        if self.since is not None:
+            took_s, self.since = now - self.since, None
+            self.longest_s = max(self.longest_s, took_s)
+            if took_s >= STEADY_S:
+                self.restarts, self.is_confirmed = count_restarts(self.pod), True
+
+
+@dataclass(frozen=True, slots=True)
+class Interruption:
+    """pod: the one that served, or else the one that should. is_planned: somebody has deleted or evicted it."""
+
+    workload: Workload
+    claims: frozenset[str]
+    pod: Obj | None
+    why: str
+    start: OutageStart | None
+    is_planned: bool = False
+
+
+class ServiceWatch:
+    """Used by the control thread alone. It looks only at workloads that have changed, or are in trouble."""
+
+    def __init__(self, parts: Parts, catalog: Catalog, sightings: Sightings, ask_pods: Callable[[], None]) -> None:
+        self._parts, self._catalog, self.sightings, self._ask_pods = parts, catalog, sightings, ask_pods
+        self._checked: tuple[object, ...] = (None,) * 4
+        self._sound: dict[str, Workload] = {}  # as they were when they last served
+        self._troubled: list[Workload] = []
+        self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
+        self._unserved_at: dict[tuple[str, str], float] = {}
+        self._undialed_at: dict[tuple[str, int], float] = {}  # by pod UID and restarts
+        self.failed_pods: dict[str, str] = {}  # why each of these Ready pods does not serve, by UID
+        self.findings: list[Finding] = []
+
+    def find_service(self, workload: str, pod: Obj) -> Service | None:
+        """Return None if the pod is not known to have served.
+
+        Operators delete a failing pod. A replacement on the same node can get the same mount, so it takes its place.
+        """
+        known = self._services.get(workload, {})
+        for service in (known[claim] for claim in claims_of(pod) if claim in known and known[claim].is_confirmed):
+            if uid_of(service.pod) == uid_of(pod):
+                return service
+            if service.has_failed and node_of(service.pod) == node_of(pod):
+                return replace(service, restarts=0)
+        return None
+
+    def inherit(self, workload: str, pod: Obj, longest_s: float, restarts: int) -> None:
+        """Take an earlier leader's word that the pod has served."""
+        service = Service(pod, None, restarts, longest_s, is_confirmed=True)
+        self._services.setdefault(workload, {}).update(dict.fromkeys(claims_of(pod), service))
+
+    def is_back(self, pod: Obj) -> bool:
+        """Return whether a Ready pod ends an outage. One without a probe must first accept a connection, if it can."""
+        if self._explain_failure(pod) or _is_of_job(pod):
+            return False
+        sightings, now = self.sightings, self._parts.now()
+        if failure := sightings.unanswered.get(uid_of(pod)):
+            is_barred = find_sick_taint(self._catalog.cache.get(NODE, node_of(pod)) or {}).get("value") == POD_NETWORK
+            return bool(failure.excuse) or not (is_barred or now - failure.since < _DOUBT_S)
+        if is_probed(pod) or name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
+            return True
+        if (run := (uid_of(pod), count_restarts(pod))) not in self._undialed_at:
+            self._undialed_at[run] = now
+            self._ask_pods()
+        return now - self._undialed_at[run] >= _DOUBT_S
+
+    def list_wanted_claims(self, workload: Workload) -> set[str]:
+        """Return the claims that should have a serving pod. Those of a pod that was scaled away need none."""
+        claims, spec = set(workload.list_disks(self._catalog.cache)), workload.obj["spec"]
+        staying = {claim for pod in _list_pods(workload) if not is_terminating(pod) for claim in claims_of(pod)}
+        if not workload.template:
+            known = (*workload.pods, *(each.pod for each in self._services.get(workload.id, {}).values()))
+            return claims if staying or any(map(self._is_replaced, known)) else set()
+        if not workload.replicas or is_terminating(workload.obj):
+            return set()
+        first = (spec.get("ordinals") or {}).get("start", 0)
+        numbers = range(first, first + workload.replicas) if workload.kind is STATEFUL_SET else ()
+        numbered = (claim for n in numbers for claim in claims_of_set(name_of(workload.obj), spec, n).values())
+        return claims & {*numbered, *claims_of(workload.template), *staying}
+
+    def _is_replaced(self, pod: Obj) -> bool:
+        users = self._catalog.list_claim_users(pod["metadata"]["namespace"])
+        return any((kind, name_of(obj)) == find_parent(pod) and obj["spec"].get("replicas", 1) for kind, obj in users)
+
+    def find_interruptions(self, dead_nodes: Collection[str]) -> list[Interruption]:
+        """Return what is down now, or has restarted since the last call. A dead node's outages are found elsewhere."""
+        workloads, sightings = self._catalog.list_workloads(), self.sightings
+        seen = workloads, sightings.reached, sightings.unanswered, sightings.probe_events
+        if any(now is not before for now, before in zip(seen, self._checked, strict=True)):
+            self._checked, self._troubled = seen, self._select_changed(workloads)
+        elif not self._troubled:
+            return []
+        self.failed_pods, self.findings, before, self._unserved_at = {}, [], self._unserved_at, {}
+        found: list[Interruption] = []
+        for workload in self._troubled:
+            try:
+                found += self._check(workload, dead_nodes, before)
+            except Exception:  # one odd object must not stop any failover
+                log.exception("workload_not_checked", workload=workload.id)
+        self._troubled = [each for each in self._troubled if each.id not in self._sound]
+        self._undialed_at = self._undialed_at if self._troubled else {}
+        return found
+
+    def _select_changed(self, workloads: list[Workload]) -> list[Workload]:
+        if len(self._services) > len(workloads):
+            self._services = {each.id: self._services.get(each.id, {}) for each in workloads}
+            self._sound = {name: each for name, each in self._sound.items() if name in self._services}
+        has_doubts = bool(self.sightings.unanswered or self.sightings.probe_events)
+        return [w for w in workloads if self._sound.get(w.id) is not w or (has_doubts and self._is_doubted(w))]
+
+    def _is_doubted(self, workload: Workload) -> bool:
+        sightings = self.sightings
+        return any(uid in sightings.unanswered or uid in sightings.probe_events for uid in map(uid_of, workload.pods))
+
+    def _check(
+        self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
+    ) -> Iterator[Interruption]:
+        now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), _list_pods(workload)
+        for pod in (pod for pod in pods if is_ready(pod) and node_of(pod) not in dead_nodes):
+            if why := self._explain_failure(pod):
+                self.failed_pods[uid_of(pod)] = why
+            else:
+                self.findings += self._report_doubts(workload, pod)
+        known = self._services.get(workload.id, {})
+        self._services[workload.id] = services = {claim: known[claim] for claim in wanted & known.keys()}
+        is_sound = not self._is_doubted(workload)
+        for claim in sorted(wanted):
+            users, last = [pod for pod in pods if claim in claims_of(pod)], services.get(claim)
+            same = next((pod for pod in users if last and uid_of(pod) == uid_of(last.pod)), None)
+            up = [pod for pod in users if is_ready(pod) and uid_of(pod) not in self.failed_pods]
+            up = [pod for pod in up if not (last and pod is same and last.has_restarted(pod))]
+            if up:
+                is_sound &= self._note_service(services, claim, same if same and same in up else up[0])
+                continue
+            is_sound = False
+            self._unserved_at[workload.id, claim] = since = unserved_at.get((workload.id, claim), now)
+            if last is not None:
+                last.is_confirmed |= self.sightings.find_reached_run(last.pod) is not None
+                last.has_failed |= same is not None and not is_terminating(same)
+                last.end_run(now)
+            if any(node_of(pod) in dead_nodes for pod in users):
+                continue
+            if last is not None:
+                found = self._describe_end(workload, last.pod, same, since)
+            else:
+                found = self._describe_no_start(workload, claim, users, since)
+            if found is not None:
+                yield found
+        if is_sound:
+            self._sound[workload.id] = workload
+        else:
+            self._sound.pop(workload.id, None)
+
+    def _note_service(self, services: dict[str, Service], claim: str, pod: Obj) -> bool:
+        """Return whether the pod certainly serves."""
+        if not self.is_back(pod):
+            return False
+        service = services.get(claim)
+        if service is None or uid_of(service.pod) != uid_of(pod):
+            service = services[claim] = Service(pod, None, count_restarts(pod))
+        if service.since is None:
+            starts = (each.running_since for each in list_servers(pod))
+            service.since = max(filter(None, starts), default=self._parts.now())
+        service.pod, service.has_failed = pod, False
+        service.is_confirmed |= is_probed(pod)
+        return True
+
+    def _describe_end(self, workload: Workload, served: Obj, pod: Obj | None, since: float) -> Interruption | None:
+        """served: the pod as it last served. pod: the same one now, unless it is gone or has ended."""
+        claims, cache = frozenset(claims_of(served)), self._catalog.cache
+        if pod is not None and not is_terminating(pod):
+            why = self.failed_pods.get(uid_of(pod)) or judge_pod(pod).why or f"pod {name_of(pod)} was restarted"
+            return Interruption(workload, claims, pod, why, self._find_start(served, pod))
+        if self._parts.now() - since < _DELETION_S:
+            return None
+        known = (find(POD, name_of(served), workload.namespace) for find in (cache.get, cache.last_seen))
+        last = next((each for each in known if each and uid_of(each) == uid_of(served)), served)
+        judged = judge_pod(last)
+        is_planned = judged.state is not PodState.ENDED
+        why = judged.why or f"pod {name_of(last)} was deleted"
+        start = find_service_end(served, last) or OutageStart(since, f"pod {name_of(last)} was gone", False)
+        return Interruption(workload, claims, last, why, start, is_planned)
+
+    def _describe_no_start(self, workload: Workload, claim: str, users: list[Obj], since: float) -> Interruption | None:
+        """This leader has not seen the claim served, as after a scale-up or a change of leader."""
+        pod = users[0] if users else None
+        judged = judge_pod(pod)
+        restarts = self.sightings.find_reached_run(pod) if pod and not is_terminating(pod) else None
+        is_failing = restarts is not None or judged.state in (PodState.CRASHING, PodState.BLOCKED)
+        if not is_failing and self._parts.now() - since < FIRST_START_S:
+            return None
+        start = OutageStart(since, "it was found without a serving pod", False)
+        if pod is None:
+            return Interruption(workload, frozenset((claim,)), None, "it has no pod", start)
+        if restarts is not None:
+            self.inherit(workload.id, pod, 0.0, restarts)
+            start = self._find_start(pod, pod) or start
+        why = self.failed_pods.get(uid_of(pod)) or judged.why
+        return Interruption(workload, frozenset(claims_of(pod)), pod, why, start)
+
+    def _find_start(self, served: Obj, pod: Obj) -> OutageStart | None:
+        return find_service_end(served, pod, self._find_kill(pod), self.sightings.unanswered.get(uid_of(pod)))
+
+    def _list_probe_events(self, pod: Obj) -> list[PodEvent]:
+        return [each for each in self.sightings.probe_events.get(uid_of(pod), ()) if is_about_ready_run(each, pod)]
+
+    def _find_kill(self, pod: Obj) -> PodEvent | None:
+        return next((each for each in self._list_probe_events(pod) if each.is_liveness_kill), None)
+
+    def _explain_failure(self, pod: Obj) -> str:
+        """Return why a Ready pod does not serve, or "".
+
+        A policy of the network plugin, which hamgr cannot read, may block hamgr alone. So a failed connection to a
+        server that the kubelet's probe vouches for needs a second sign.
+        """
+        if kill := self._find_kill(pod):
+            return f"container {kill.container} of pod {name_of(pod)} has failed its liveness probe"
+        failure = self.sightings.unanswered.get(uid_of(pod))
+        if failure is None or failure.excuse:
+            return ""
+        if not failure.is_refused:
+            is_cut_off = self.sightings.pod_networks.get(node_of(pod)) is False
+            return f"pod {name_of(pod)} does not answer on port {failure.port}" if is_cut_off else ""
+        node = self._catalog.cache.get(NODE, node_of(pod)) or {}
+        is_vouched_for = is_probed(pod) and not self._list_probe_events(pod)
+        if is_vouched_for and ready(node) and not explain_bad_condition(node):
+            return ""
+        return f"pod {name_of(pod)} refuses connections on port {failure.port}"
+
+    def _report_doubts(self, workload: Workload, pod: Obj) -> Iterator[Finding]:
+        name, node, failure = workload.id, node_of(pod), self.sightings.unanswered.get(uid_of(pod))
+        if failure is not None and self._parts.now() - failure.since >= _DOUBT_S:
+            why = f"it cannot confirm, by pods on a third node and by its peers, that the fault is on {node}"
+            if failure.is_refused or self.sightings.pod_networks.get(node):
+                why = f"nothing implicates node {node}"
+            text = (
+                f"{name} may be down: hamgr can no longer connect to port {failure.port} of pod {name_of(pod)}. hamgr "
+                f"does not move it, because {failure.excuse or why}. Check whether clients reach it. To move it, run "
+                f"`hamgr fence {workload.namespace}/{name_of(pod)}`"
+            )
+            yield Finding("workload-unreachable", text, resource=name, node=node)
+        events = self._list_probe_events(pod)
+        if any(each.is_failure_of("Liveness") and "command timed out" in each.message for each in events):
+            text = (
+                f"{name} may be down: the liveness probe of pod {name_of(pod)} has recently timed out. Check the "
+                "server's load and its disk"
+            )
+            yield Finding("probe-timed-out", text, resource=name, node=node)
+
+
+def _list_pods(workload: Workload) -> list[Obj]:
+    return [pod for pod in workload.pods if not _is_of_job(pod)]
+
+
+def _is_of_job(pod: Obj) -> bool:
+    """The label of a claim also covers a backup's pod, which serves no client."""
+    return controller_of(pod).get("kind") == "Job"

@@ -1,0 +1,172 @@
+"""When the leader connects to protected pods, and what it concludes about them and their nodes."""
+
+from types import SimpleNamespace
+
+import pytest
+from fixtures.sick_world import SickWorld
+from hamgr_sandbox.plain_workloads import PORT
+
+from hamgr.api.incident import text_of
+from hamgr.controller.protection.node_bars import BAR_S, NodeBars
+from hamgr.controller.protection.pod_dials import PodDials
+from hamgr.controller.protection.probe_watch import ProbeWatch
+from hamgr.controller.protection.sightings import Sightings
+from hamgr.kube.errors import Forbidden
+from hamgr.kube.kubelets import Heard
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD
+from hamgr.kube.pods import node_of
+from hamgr.kube.sick_taint import find_sick_taint
+
+POLICY = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
+
+
+class DialingWorld(SickWorld):
+    """The leader is on n1. Each node has a DNS pod. unreachable: names of pods. listed: None is forbidden."""
+
+    def __init__(self):
+        self.stored, self.connections, self.unreachable = {}, 0, set()
+        self.listed = {"networkpolicies": [], "events": []}
+        super().__init__()
+
+    def lead(self):
+        self.sightings = Sightings()
+        super().lead()
+        kube = SimpleNamespace(list=self._list, patch_merge=self._patch_node)
+        record = SimpleNamespace(read=lambda: self.stored, update=lambda change: setattr(self, "stored", change({})))
+        self.dials = PodDials(self.parts, kube, self.catalog, record, self.sightings, self._dial)
+        self.bars = NodeBars(self.parts, kube, self.catalog, self.sightings, lambda _node: "")
+        self.probes = ProbeWatch(self.parts, kube, self.catalog, self.sightings)
+
+    def advance(self, seconds=0.2):
+        super().advance(seconds)
+        self.bars.advance()
+        for chore in (self.dials, self.bars, self.probes):
+            chore.run_once()
+
+    def _dial(self, address, port):
+        if address.removeprefix("address-of-") in self.unreachable:
+            return Heard.SILENCE
+        self.connections += port == PORT
+        return Heard.ANSWER if port == PORT else Heard.REFUSAL
+
+    def _list(self, path, field_selector=""):
+        if (plural := path.rpartition("/")[2]) != "pods":
+            if self.listed[plural] is None:
+                raise Forbidden(403, "Forbidden", "no right")
+            return SimpleNamespace(items=list(self.listed[plural]))
+        node = field_selector.partition("=")[2]
+        status = {"phase": "Running", "podIP": f"address-of-dns-{node}"}
+        dns = {"metadata": {"namespace": "kube-system"}, "spec": {}, "status": status}
+        return SimpleNamespace(items=[dns, *(pod for pod in self.kube.list(POD) if node_of(pod) == node)])
+
+    def _patch_node(self, path, patch):
+        taints = [each | {"timeAdded": text_of(self.time)} for each in patch["spec"]["taints"]]
+        self.kube.change(NODE, path.rpartition("/")[2], spec={"taints": taints})
+
+    def read_bar(self, node="n3"):
+        taint = find_sick_taint(self.kube.find(NODE, node))
+        return taint and f"{taint['value']}:{taint['effect']}"
+
+
+@pytest.fixture
+def world():
+    return DialingWorld()
+
+
+def cut_pod_network(world, *more):
+    world.unreachable = {"db-1", "dns-n3", *more}
+    world.pass_time(30)
+
+
+def test_a_healthy_server_gets_one_connection_after_each_start_whoever_leads(world):
+    world.pass_time(120)
+    world.lead()
+    world.pass_time(10)
+    assert world.connections == 1
+    world.run_server(restarts=1)
+    world.pass_time(10)
+    assert world.connections == 2
+
+
+@pytest.mark.parametrize("is_leader_new", [False, True])
+def test_a_dead_pod_network_moves_the_workload_and_bars_its_node_until_a_pod_answers(world, is_leader_new):
+    if is_leader_new:
+        world.lead()
+    cut_pod_network(world)
+    assert [cause for _, cause, _ in world.list_moves()] == ["pod-network"]
+    world.finish_move(2, "n2")
+    world.pass_time(30)
+    assert world.read_bar() == "pod-network:PreferNoSchedule"
+    world.unreachable.clear()
+    world.pass_time()
+    assert not world.read_bar()
+
+
+def test_a_pod_that_hamgr_has_never_reached_is_not_called_down(world):
+    world.stored = {"default/data-db": "damaged"}
+    world.lead()
+    cut_pod_network(world)
+    assert (world.list_moves(), world.list_findings()) == ([], [])
+
+
+def test_a_leader_that_reaches_no_third_node_only_warns(world):
+    cut_pod_network(world, "dns-n2")
+    assert (world.list_moves(), [each.code for each in world.list_findings()]) == ([], ["workload-unreachable"])
+
+
+def test_a_silent_pod_whose_neighbor_answers_is_only_reported(world):
+    world.unreachable = {"db-1"}
+    world.pass_time(30)
+    assert (world.list_moves(), "nothing implicates node n3" in world.read_status()) == ([], True)
+
+
+@pytest.mark.parametrize(("policies", "words"), [([POLICY], "NetworkPolicy deny is new"), (None, "may not list")])
+def test_a_failed_connection_that_a_policy_may_explain_is_reported_for_ten_minutes(world, policies, words):
+    world.listed["networkpolicies"] = policies
+    cut_pod_network(world)
+    assert (world.list_moves(), words in world.read_status()) == ([], True)
+    assert bool(world.dials.notices) == (policies is None)
+    world.time += 600
+    world.pass_time(10)
+    assert world.list_findings() == []
+
+
+def test_a_policy_that_has_admitted_hamgr_explains_no_later_failure(world):
+    world.listed["networkpolicies"] = [POLICY]
+    world.pass_time(10)
+    world.run_server(restarts=1)
+    world.pass_time(20)
+    cut_pod_network(world)
+    assert len(world.list_moves()) == 1
+
+
+def test_reporting_only_sets_no_taint(world):
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
+    cut_pod_network(world)
+    assert (world.list_moves(), world.read_bar(), "is down on n3" in world.read_status()) == ([], {}, True)
+
+
+def test_the_bar_after_a_failed_start_outlasts_its_leader_and_then_ends(world):
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.add_event("FailedCreatePodSandBox", "no address", "db-2", for_s=20)
+    world.pass_time()
+    world.bars.note_fence(*world.fencer.running.values())
+    world.finish_move(3, "n2")
+    world.lead()
+    world.pass_time(60)
+    assert world.read_bar() == "failed-start:PreferNoSchedule"
+    world.time += BAR_S
+    world.pass_time()
+    assert not world.read_bar()
+
+
+def test_a_kill_for_a_failed_liveness_probe_counts_until_the_container_restarts(world):
+    subject = {"name": "db-1", "uid": world.find_uid(), "fieldPath": "spec.containers{main}"}
+    event = {"reason": "Killing", "message": "Container main failed liveness probe, will be restarted"}
+    world.listed["events"] = [event | {"involvedObject": subject, "firstTimestamp": text_of(world.time)}]
+    world.pass_time()
+    assert "has failed its liveness probe" in world.read_status()
+    world.run_server(restarts=1)
+    world.pass_time()
+    assert (world.list_findings(), [len(each.outages) for each in world.list_incidents()]) == ([], [1])

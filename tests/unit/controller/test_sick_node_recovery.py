@@ -1,0 +1,386 @@
+"""A protected workload that is down on a live node: what is reported, and when it is moved."""
+
+from dataclasses import replace
+
+import pytest
+from fixtures.protected_world import DRIVER
+from fixtures.sick_world import DB, SickWorld
+
+from hamgr.alerts.message import message_of
+from hamgr.api.failovers import Failovers
+from hamgr.api.incident import text_of
+from hamgr.controller.fencing.protected_targets import describe_protected
+from hamgr.controller.protection.sightings import Reached, Unanswered
+from hamgr.controller.requests.protected import find_protected_target
+from hamgr.fencer.reasons import reason
+from hamgr.kube.nodes import CSI_NODE_IDS, SICK
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD
+
+STOP_FIRST, DETACH = ["stop", "volume"], ["volume"]
+KILLING = "Container main failed liveness probe, will be restarted"
+NO_PLUGIN = 'MountVolume.MountDevice failed for volume "pv-db" : rpc error: code = Unavailable desc = connection error'
+MOUNT_TIMEOUT = 'MountVolume.MountDevice failed for volume "pv-db" : rpc error: code = DeadlineExceeded'
+
+
+@pytest.fixture
+def world():
+    return SickWorld()
+
+
+@pytest.fixture
+def starting(world):
+    """n3 has crashed, and pod db-2 waits on n2."""
+    world.crash("n3")
+    world.pass_time(1)
+    world.finish_move(2, "n2")
+    return world
+
+
+def fail_connections(world, pod="db-1", *, is_refused=False, **fields):
+    world.sightings.unanswered = {world.find_uid(pod): Unanswered(3306, world.time, is_refused, **fields)}
+
+
+def cut_pod_network(world, node="n3", pod="db-1"):
+    fail_connections(world, pod, answered_at=world.time - 1)
+    world.sightings.pod_networks = {node: False}
+
+
+def delete_pod(world, pod="db-1"):
+    deletion = {"deletionTimestamp": text_of(world.time + 30), "deletionGracePeriodSeconds": 30}
+    world.kube.change(POD, pod, metadata=deletion)
+
+
+def bar(world, node):
+    world.kube.change(
+        NODE, node, spec={"taints": [{"key": SICK, "value": "pod-network", "effect": "PreferNoSchedule"}]}
+    )
+
+
+def test_an_unready_pod_is_a_critical_finding_an_alert_and_an_incident(world):
+    world.run_server(is_ready=False, restarts=1)
+    world.pass_time(5)
+    assert [(each.code, each.severity, each.node) for each in world.list_findings()] == [
+        ("workload-not-ready", "critical", "n3")
+    ]
+    assert [message_of(each).facts["rsc"] for each in world.events if each.code == "workload_down"] == [DB]
+    world.run_server(restarts=1)
+    world.pass_time(0.5)
+    (incident,) = world.list_incidents()
+    assert (incident.ordered, incident.over, incident.outages[0].took_s) == (False, True, 5.5)
+    assert (world.list_findings(), world.failovers.take_view().describe(DB)) == ([], None)
+
+
+def test_a_restart_between_two_reports_of_the_kubelet_is_an_outage(world):
+    world.run_server(restarts=1)
+    world.pass_time()
+    assert [each.cause for each in world.list_incidents()] == [f"{DB} is down: pod db-1 was restarted"]
+
+
+def test_a_pod_without_a_probe_is_down_until_it_accepts_a_connection(world):
+    spec = world.kube.find(POD, "db-1")["spec"]
+    container = {key: value for key, value in spec["containers"][0].items() if key != "readinessProbe"}
+    world.kube.change(POD, "db-1", spec={"containers": [container]})
+    world.sightings.reached = {"default/data-db": Reached(3306, "an earlier run", "")}
+    world.run_server(restarts=1)
+    world.pass_time(1)
+    fail_connections(world, is_refused=True)
+    world.pass_time(300)
+    assert "refuses connections on port 3306" in world.read_status()
+    assert ([each.over for each in world.list_incidents()], world.list_moves()) == ([False], [])
+
+
+def test_a_rollout_is_a_planned_outage_and_no_failover(world):
+    delete_pod(world)
+    world.pass_time(2)
+    assert [each.severity for each in world.list_findings()] == ["warning"]
+    world.kube.change(POD, "db-1", status={"phase": "Succeeded", "containerStatuses": []})
+    world.kube.remove(POD, "db-1")
+    world.detach("db", "n3")
+    world.place_pod(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    (incident,) = world.list_incidents()
+    assert (incident.ordered, incident.data_certain, incident.outages[0].took_s) == (True, True, 3.0)
+    assert not any(map(Failovers().take, world.events))
+
+
+def test_a_rollout_that_does_not_end_becomes_an_unplanned_outage_with_an_alert(world):
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.pass_time(30)
+    world.lead()
+    world.pass_time(40)
+    alerts = filter(None, (message_of(each) for each in world.events if each.resource == DB))
+    assert [(each.facts["task"], each.facts["rc"]) for each in alerts] == [("stop", "0"), ("monitor", "7")]
+    assert ([each.severity for each in world.list_findings()], world.list_incidents()[0].ordered) == (
+        ["critical"],
+        False,
+    )
+
+
+def test_scaling_to_zero_is_no_outage(world):
+    world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
+    delete_pod(world)
+    world.pass_time(90)
+    assert world.list_incidents() == ()
+
+
+def test_a_workload_leaves_a_dead_pod_network_after_a_clean_stop(world):
+    cut_pod_network(world)
+    world.pass_time(5)
+    assert "0 of 1 pods ready and is down on n3: pod db-1 does not answer on port 3306" in world.read_status()
+    assert world.list_moves() == []
+    world.pass_time(6)
+    assert world.list_moves() == [("n3", "pod-network", STOP_FIRST)]
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    ((outage,),) = (each.outages for each in world.list_incidents())
+    assert (outage.served, outage.took_s, outage.since_by) == (True, 14.0, "pod db-1 last answered")
+
+
+def test_a_workload_that_serves_stays_on_a_sick_node_that_its_neighbor_leaves(world):
+    world.serve("neighbor", "n3")
+    world.set_condition("n3", "KernelDeadlock")
+    world.run_server(is_ready=False, since_s=900)
+    world.pass_time(30)
+    assert [each.target.pods for each in world.fencer.running.values()] == [(("default", "db-1"),)]
+
+
+@pytest.mark.parametrize("has_hamgrd", [True, False])
+def test_a_hung_runtime_moves_a_server_only_once_it_refuses_connections(world, has_hamgrd):
+    if not has_hamgrd:
+        world.lose("n3")
+        world.pass_time(10)
+    world.set_condition("n3", "Ready", "False", message="container runtime is down")
+    world.pass_time(30)
+    assert (world.list_moves(), world.list_findings()) == ([], [])
+    for record in list(world.fencer.running.values()):
+        world.end_fence(record, {"db": reason("node-returned", node="n3")})
+    fail_connections(world, is_refused=True)
+    world.pass_time(11)
+    assert world.list_moves() == [("n3", "runtime", DETACH)]
+
+
+def test_a_pod_that_stays_ready_while_its_probe_fails_reveals_a_hung_runtime(world):
+    fail_connections(world, is_refused=True)
+    world.pass_time(3)
+    world.add_event("Unhealthy", "Readiness probe failed: dial tcp: connect: connection refused")
+    world.pass_time(10)
+    assert world.list_moves() == []
+    world.pass_time(5)
+    assert world.list_moves() == [("n3", "runtime", DETACH)]
+
+
+@pytest.mark.parametrize("kill", [lambda world: world.add_event("Killing", KILLING), delete_pod])
+def test_a_container_that_outlives_its_grace_period_loses_its_disk_without_level_stop(world, kill):
+    world.add_event("Unhealthy", "Liveness probe failed: command timed out")
+    kill(world)
+    world.pass_time(35)
+    assert "does not move" not in world.read_status()
+    assert (world.list_moves(), "0 of 1 pods ready" in world.read_status()) == ([], True)
+    world.pass_time(6)
+    assert world.list_moves() == [("n3", "unkillable", DETACH)]
+
+
+def test_an_operators_fence_does_not_wait_for_a_container_that_cannot_be_killed():
+    world = SickWorld()
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
+    assert find_protected_target(world.parts, "db-1").alive
+    world.add_event("Killing", KILLING)
+    world.pass_time(45)
+    assert "run `hamgr fence default/db-1`" in world.read_status()
+    assert (world.list_moves(), find_protected_target(world.parts, "default/db-1").alive) == ([], False)
+
+
+def test_a_probe_that_finds_the_mount_read_only_moves_the_workload(world):
+    world.add_event("Unhealthy", "Readiness probe failed: touch: cannot touch '/data/x': Read-only file system")
+    world.run_server(is_ready=False, since_s=900)
+    world.pass_time(1)
+    assert world.list_moves() == [("n3", "mount", STOP_FIRST)]
+
+
+def test_a_disk_that_stays_attached_after_the_stop_is_detached(world):
+    world.back_off()
+    world.pass_time(1)
+    (record,) = world.fencer.running.values()
+    world.end_fence(record)
+    world.kube.remove(POD, "db-1")
+    world.add_pod("db", 2, "n2", {"phase": "Pending"})
+    world.pass_time(16)
+    assert world.list_moves()[1:] == [("n3", "no-unmount-after-stop", DETACH)]
+
+
+def fill_disk(world):
+    world.add_event("Unhealthy", "Liveness probe failed: ERROR 1114 (HY000) at line 1: The table 't' is full")
+    world.back_off()
+
+
+def overload(world):
+    world.add_event("Unhealthy", 'Liveness probe failed: command timed out: "mariadb-admin ping" timed out after 1s')
+    world.back_off(exitCode=137, restarts=5)
+
+
+def roll_out_bad_configuration(world):
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.back_off("db-2", restarts=5, message="mkdir /run/mysqld: Read-only file system")
+
+
+def strike_most_nodes(world):
+    for node in ("n2", "n3"):
+        world.set_condition(node, "NetworkUnavailable")
+    world.run_server(is_ready=False, since_s=900)
+
+
+OWN_FAULTS = {
+    "bad image": (lambda world: world.back_off(reason="ImagePullBackOff"), "its image or configuration is wrong"),
+    "bad configuration": (roll_out_bad_configuration, "its configuration is the likely cause"),
+    "full disk": (fill_disk, "its disk is full"),
+    "out of memory": (SickWorld.run_out_of_memory, "it ran out of memory"),
+    "overload": (overload, "which an overload can explain"),
+    "new policy": (lambda world: fail_connections(world, excuse="NetworkPolicy deny is new"), "NetworkPolicy deny"),
+    "one silent pod": (fail_connections, "may be down"),
+    "most nodes": (strike_most_nodes, "most nodes have this fault (n2, n3)"),
+}
+
+
+@pytest.mark.parametrize("fault", OWN_FAULTS)
+def test_a_fault_that_no_move_would_cure_is_only_reported(world, fault):
+    strike, words = OWN_FAULTS[fault]
+    strike(world)
+    world.pass_time(120)
+    assert (world.list_moves(), words in world.read_status()) == ([], True), world.read_status()
+
+
+def test_a_crash_recovery_of_five_minutes_is_not_interrupted_even_on_a_sick_node(world):
+    world.add_event("Unhealthy", "Liveness probe failed: Input/output error")
+    world.set_condition("n3", "KernelDeadlock")
+    world.run_server(is_ready=False, restarts=3)
+    world.pass_time(300)
+    assert (world.list_moves(), "0 of 1 pods ready" in world.read_status()) == ([], True)
+
+
+def test_a_sidecars_crash_loop_moves_no_disk(world):
+    world.run_server(is_ready=False, since_s=900)
+    exporter = {"name": "exporter", "restartCount": 9, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
+    statuses = world.kube.find(POD, "db-1")["status"]["containerStatuses"]
+    world.kube.change(POD, "db-1", status={"containerStatuses": [*statuses, exporter]})
+    world.pass_time(60)
+    assert (world.list_moves(), "container exporter" in world.read_status()) == ([], True)
+
+
+@pytest.mark.parametrize("serves_briefly", [False, True])
+def test_an_unexplained_crash_loop_is_moved_exactly_once_whoever_leads(world, serves_briefly):
+    world.back_off(restarts=1)
+    world.pass_time()
+    world.lead()
+    world.pass_time()
+    assert world.list_moves() == []
+    world.back_off(restarts=2)
+    world.pass_time(1)
+    world.finish_move(2, "n2")
+    world.run_server("db-2", is_ready=serves_briefly)
+    for restarts in (3, 6, 9):
+        world.pass_time(70)
+        world.back_off("db-2", restarts)
+        world.pass_time()
+        world.lead()
+    world.time += 7200
+    world.pass_time()
+    assert world.list_moves() == [("n3", "unknown", STOP_FIRST)]
+    assert "the fault has followed it from n3 to n2" in world.read_status()
+
+
+def test_a_crashing_pod_that_an_operator_has_replaced_on_the_same_mount_is_moved(world):
+    world.back_off(restarts=1)
+    world.pass_time()
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.back_off("db-2")
+    world.pass_time(1)
+    assert world.list_moves() == [("n3", "unknown", STOP_FIRST)]
+
+
+def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
+    for number, (node, following) in enumerate((("n3", "n2"), ("n2", "n1"), ("n1", "n3")), 1):
+        cut_pod_network(world, node, f"db-{number}")
+        world.pass_time(12)
+        assert number == 1 or "it has just moved it, and waits until" in world.read_status()
+        world.pass_time((number - 1) * 25)
+        world.finish_move(number + 1, following)
+        world.run_server(f"db-{number + 1}")
+        world.lead()
+        world.pass_time(1)
+    cut_pod_network(world, "n3", "db-4")
+    world.pass_time(200)
+    assert (len(world.list_moves()), "has tried 3 moves within an hour" in world.read_status()) == (3, True)
+    world.cluster_state.note_cleanup(world.time)
+    world.pass_time(11)
+    assert len(world.list_moves()) == 4
+
+
+def test_a_workload_is_not_moved_if_every_other_node_is_sick(world):
+    bar(world, "n1")
+    assert [(each.candidates, each.avoid) for each in describe_protected(world.parts, "n3")] == [(("n2",), ("n1",))]
+    bar(world, "n2")
+    assert [each.avoid for each in describe_protected(world.parts, "n3")] == [()]
+    world.back_off()
+    world.pass_time(30)
+    assert (world.list_moves(), "n1: its pod network is down" in world.read_status()) == ([], True)
+
+
+def test_a_failover_avoids_a_node_whose_csi_plugin_is_not_registered(world):
+    for node in ("n2", "n3"):
+        world.kube.change(NODE, node, metadata={"annotations": {CSI_NODE_IDS: f'{{"{DRIVER}": "{node}"}}'}})
+    assert [each.avoid for each in describe_protected(world.parts, "n3")] == [("n1",)]
+
+
+def test_a_workload_is_not_moved_while_a_second_pod_could_take_its_disk(world):
+    world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 2})
+    world.add_pod("db", 2, "n2", {"phase": "Pending"})
+    world.back_off()
+    world.pass_time(30)
+    assert (world.list_moves(), "does not move it now" in world.read_status()) == ([], True)
+
+
+@pytest.mark.parametrize(("reason", "message"), [("FailedMount", NO_PLUGIN), ("FailedCreatePodSandBox", "no address")])
+def test_a_start_that_keeps_failing_tries_the_next_node(starting, reason, message):
+    starting.add_event(reason, message, "db-2", for_s=8)
+    starting.pass_time(8)
+    assert (starting.list_moves(), "is down on n2 (starting)" in starting.read_status()) == ([], True)
+    starting.add_event(reason, message, "db-2", for_s=16)
+    starting.pass_time(1)
+    assert starting.list_moves() == [("n2", "failed-start", DETACH)]
+
+
+def test_an_attach_that_keeps_failing_tries_the_next_node(starting):
+    starting.attach("db", "n2", attached=False, attachError={"message": "too many disks"})
+    starting.pass_time(25)
+    assert starting.list_moves() == []
+    starting.pass_time(10)
+    assert starting.list_moves() == [("n2", "failed-start", DETACH)]
+
+
+@pytest.mark.parametrize(
+    ("reason", "message"),
+    [
+        ("Pulling", "Pulling image"),
+        ("VolumePermissionChangeInProgress", "Setting volume ownership for pv-db is taking longer than expected"),
+        ("FailedMount", 'MountVolume.SetUp failed for volume "tls" : secret "tls" not found'),
+        ("FailedMount", MOUNT_TIMEOUT),
+    ],
+)
+def test_a_slow_start_or_a_missing_secret_is_no_failure_of_the_node(starting, reason, message):
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=4)
+    for number in range(10):
+        starting.pass_time(30)
+        starting.add_event(reason, message, "db-2", for_s=30 * number)
+    assert starting.list_moves() == []
+
+
+def test_mount_errors_that_have_ended_do_not_interrupt_a_silent_change_of_ownership(starting):
+    starting.add_event("FailedMount", NO_PLUGIN, "db-2", for_s=50)
+    starting.pod_events["db-2"] = [replace(each, last_at=starting.time - 34) for each in starting.pod_events["db-2"]]
+    starting.pass_time(60)
+    assert starting.list_moves() == []
