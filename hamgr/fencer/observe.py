@@ -154,14 +154,17 @@ def node_seen(node: Mapping[str, Any]) -> NodeSeen:
     )
 
 
-def see_pods(kube: Kube, record: FenceRecord, cluster: str) -> tuple[dict[str, PodSeen], dict[str, Obj]]:
+def see_pods(
+    kube: Kube, record: FenceRecord, cluster: str, on_node: list[Obj] | None = None
+) -> tuple[dict[str, PodSeen], dict[str, Obj]]:
     """What is under each pod's name now, by the UID that the record knows, and those raw objects whose pod has ended.
 
     That a pod has not begun yet holds for this moment alone, so such a one is not handed on as proof for later.
+    on_node: from `list_pods_on_node`, if that was just called.
     """
     seen: dict[str, PodSeen] = {}
     raw: dict[str, Obj] = {}
-    for pod, found in zip(record.pods, _pods_by_name(kube, record), strict=True):
+    for pod, found in zip(record.pods, _pods_by_name(kube, record, on_node), strict=True):
         if found is None:
             seen[pod.uid] = PodSeen()
         elif uid_of(found) == pod.uid:
@@ -176,11 +179,17 @@ def see_pods(kube: Kube, record: FenceRecord, cluster: str) -> tuple[dict[str, P
     return seen, raw
 
 
-def _pods_by_name(kube: Kube, record: FenceRecord) -> list[Obj | None]:
+def list_pods_on_node(kube: Kube, record: FenceRecord) -> list[Obj]:
+    """Return the node's pods in the namespaces of the record's pods and protected workloads."""
+    namespaces = {pod.namespace for pod in record.pods} | {each.namespace for each in record.protected}
+    return pods.list_in(kube, namespaces, f"spec.nodeName={record.target.node}")
+
+
+def _pods_by_name(kube: Kube, record: FenceRecord, on_node: list[Obj] | None) -> list[Obj | None]:
     """What is under the names of the record's pods, as far as it is on that node."""
-    if len(record.pods) <= _FEW:
+    if on_node is None and len(record.pods) <= _FEW:
         return [pods.find(kube, pod.name, pod.namespace) for pod in record.pods]
-    listed = pods.list_in(kube, {pod.namespace for pod in record.pods}, f"spec.nodeName={record.target.node}")
+    listed = list_pods_on_node(kube, record) if on_node is None else on_node
     found = {(namespace_of(pod), name_of(pod)): pod for pod in listed}
     return [found.get((pod.namespace, pod.name)) for pod in record.pods]
 

@@ -62,9 +62,8 @@ def explain_hold(workload: Protected, node: str, is_node_ready: bool, *, may_kee
     return reason("until-not-ready", why=workload.wait, node=node) if workload.wait and is_node_ready else None
 
 
-def see_arrivals(kube: Kube, record: FenceRecord) -> tuple[ArrivalSeen, ...]:
+def find_arrivals(record: FenceRecord, on_node: list[Obj]) -> tuple[ArrivalSeen, ...]:
     """Return the pods on the node that use a fenced workload's claims and are not in the record yet."""
-    on_node = _list_neighbors(kube, record.target.node, record.protected)
     known = {pod.uid for pod in record.pods}
     return tuple(
         ArrivalSeen(_make_ref(pod, workload), _is_foreign(pod, workload))

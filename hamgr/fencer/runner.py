@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Collection, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import structlog
@@ -36,6 +37,7 @@ FIRST_PAUSE_S = 0.02
 LONGEST_PAUSE_S = 0.5
 DETACH_PAUSE_S = 0.25  # a watch ends it; each look is three lists, for which the attacher's requests wait
 SAVE_RETRY_S = 0.2
+LONGEST_RETRY_AFTER_S = 60.0
 LONG_WAIT_S = 2.0
 MANY_WAITS, LATE_WAIT_S = 5, 15.0  # after so many causes in one phase, a new one is recorded only so often
 
@@ -125,6 +127,7 @@ class Run:
                 self._skip(error.reasons)
         except Unavailable as error:
             self._take_trouble(reason("kube-unavailable", error=error.message))
+            self._rest(min(error.retry_after or 0.0, LONGEST_RETRY_AFTER_S))
         except KubeError as error:
             self._take_trouble(reason("kube-refused", error=error.message))
         except Exception as error:
@@ -176,10 +179,9 @@ class Run:
             self._level_began = self._phase_began = self._around.clock()
 
     def _look(self) -> Seen:
-        record, kube = self.record, self._around.kube
-        if record.phase is Phase.INTENT:
+        if self.record.phase is Phase.INTENT:
             self._discover()
-            record = self.record
+        record = self.record
         seen = replace(
             self._times(),
             isolation=self._isolation.look(record) if self._isolation and record.phase is Phase.ISOLATE else None,
@@ -189,25 +191,38 @@ class Run:
         )
         if record.phase is Phase.ISOLATE and record.level.last_resort:
             seen = replace(seen, isolation=self._stop.advance(record))
-        if record.phase in _LOOKS_AT_PODS:
-            seen = replace(seen, pods=self._look_at_pods(record))
-        if record.phase in (Phase.DELETE, Phase.DETACH):
-            seen = replace(seen, arrivals=protected.see_arrivals(kube, record))
-        if record.phase is Phase.CUT or (record.phase is Phase.DETACH and self._awaits_rivals):
-            seen = replace(seen, rivals=observe.see_rivals(kube, record, self._around.cluster))
-            self._awaits_rivals = bool(machine.list_leaving_rivals(seen))
-        if record.phase is Phase.DETACH:
-            seen = replace(seen, attachments=observe.see_attachments(kube, record))
-        has_node_ids = any(each.node_id for each in record.volumes) or any(a.node_id for a in seen.attachments.values())
-        if record.phase in (Phase.DELETE, Phase.DETACH) and has_node_ids and not record.proofs:
-            seen = replace(seen, node_ids=read_node_ids(kube, record.target.node))  # after the attachments
-        before_deletion = record.phase in _LOOKS_AT_PODS and (spec_of(record).proves_node_off or record.protected)
-        one_by_one = record.phase is Phase.DETACH and len(record.volumes) > 1
-        if record.phase in _LOOKS_AT_NODE or before_deletion or one_by_one:
-            seen = replace(seen, node=observe.see_node(kube, record.target.node))
+        seen = self._look_at_objects(record, seen)
         if record.phase is Phase.RELEASE:
             seen = replace(seen, unmounted=self._let_go(record, seen.node.in_use))
         return seen
+
+    def _look_at_objects(self, record: FenceRecord, seen: Seen) -> Seen:
+        """A proof needs the pods, the attachments and the node's ids in this order. The rest is read beside them."""
+        kube, name, phase = self._around.kube, record.target.node, record.phase
+        before_deletion = phase in _LOOKS_AT_PODS - {Phase.CUT} and (
+            spec_of(record).proves_node_off or record.protected
+        )
+        one_by_one = phase is Phase.DETACH and len(record.volumes) > 1
+        needs_node = phase in _LOOKS_AT_NODE or before_deletion or one_by_one
+        needs_rivals = phase is Phase.CUT or (phase is Phase.DETACH and self._awaits_rivals)
+        with ThreadPoolExecutor(thread_name_prefix="fence look") as pool:
+            node = pool.submit(observe.see_node, kube, name) if needs_node else None
+            rivals = pool.submit(observe.see_rivals, kube, record, self._around.cluster) if needs_rivals else None
+            if phase in (Phase.DELETE, Phase.DETACH) and record.protected:
+                on_node = observe.list_pods_on_node(kube, record)
+                seen = replace(
+                    seen, pods=self._look_at_pods(record, on_node), arrivals=protected.find_arrivals(record, on_node)
+                )
+            elif phase in _LOOKS_AT_PODS:
+                seen = replace(seen, pods=self._look_at_pods(record))
+            if phase is Phase.DETACH:
+                seen = replace(seen, attachments=observe.see_attachments(kube, record))
+            if _needs_node_ids(record, seen):
+                seen = replace(seen, node_ids=read_node_ids(kube, name))
+        if rivals is not None:
+            seen = replace(seen, rivals=rivals.result())
+            self._awaits_rivals = bool(machine.list_leaving_rivals(seen))
+        return seen if node is None else replace(seen, node=node.result())
 
     def _let_go(self, record: FenceRecord, in_use: Collection[str]) -> frozenset[str]:
         """The volumes that the node still reports in use and its hamgrd says are mounted there no more."""
@@ -232,8 +247,8 @@ class Run:
             if self.record.target.pods is not None:
                 self._unfit = why
 
-    def _look_at_pods(self, record: FenceRecord) -> dict[str, PodSeen]:
-        seen, raw = observe.see_pods(self._around.kube, record, self._around.cluster)
+    def _look_at_pods(self, record: FenceRecord, on_node: list[Obj] | None = None) -> dict[str, PodSeen]:
+        seen, raw = observe.see_pods(self._around.kube, record, self._around.cluster, on_node)
         self._last_pods |= raw
         if record.phase is not Phase.STOP:
             return seen
@@ -407,6 +422,13 @@ class Run:
                 raise Stopped
             seconds -= LONGEST_PAUSE_S
             self._check_not_superseded()
+
+
+def _needs_node_ids(record: FenceRecord, seen: Seen) -> bool:
+    """They are compared before a pod is deleted, and in each round of the detach."""
+    has_ids = any(each.node_id for each in record.volumes) or any(each.node_id for each in seen.attachments.values())
+    deletes = record.phase is Phase.DELETE and any(pod.present for pod in seen.pods.values())
+    return has_ids and not record.proofs and (deletes or record.phase is Phase.DETACH)
 
 
 class _Permit:
