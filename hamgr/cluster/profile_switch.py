@@ -21,6 +21,7 @@ from hamgr.fencer.records import Outcome
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import LEASE, Obj
+from hamgr.kubestore.leases import GRACE_S
 from hamgr.kubestore.rows import Row, fit, unpack
 from hamgr.store.errors import OtherProfile, StoreConfigError, StoreError, StoreUnavailable
 from hamgr.store.format import CURRENT_FORMAT, FORMAT, RETIRED_FORMAT
@@ -148,7 +149,8 @@ class _Claim:
             rows = unpack(choice.keys)[1]
         except ValueError as error:
             raise StoreConfigError(f"the keys of the switch to {self._profile} are damaged: {error}") from None
-        self._sleep(DEFAULT_TTL_S)  # the last leader of the old store has noticed its end by then
+        # The last leader of the old store has noticed its end by then.
+        self._sleep(DEFAULT_TTL_S + (0 if self._profile == LIGHT else GRACE_S))
         stale = [key for key, entry in self._store.read().entries.items() if not entry.lease and key != FORMAT]
         stale = [key for key in stale if key not in rows]
         for at in range(0, len(stale), _BATCH):

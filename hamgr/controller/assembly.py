@@ -75,6 +75,7 @@ def assemble(
         deps.kubelets,
         past.snapshots[HOSTS],
         deps.notice,
+        lambda: deps.store.limits.grace_s if deps.store.delay_s() else 0.0,
     )
     peers = Peers(deps.cache, deps.executor_deps.cluster, deps.now)
     deps.registry.begin_term()
@@ -113,6 +114,7 @@ def assemble(
         clock=deps.clock,
         now=deps.now,
         wake=wake,
+        store_delay_s=deps.store.delay_s,
         catalog=deps.catalog,
         read_occupancy=Occupancy if deps.cache is None else deps.cache.read_occupancy,
     )

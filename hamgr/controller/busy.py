@@ -3,6 +3,8 @@
 Python runs one thread at a time. Beside many workers on a busy machine, a third of a second of the scheduler's takes
 longer than the lease lasts, and the next leader would have more to work out still. A loop that hangs must lose the lead
 all the same. The two are told apart by the processor time of its thread: one that waits uses none.
+
+While the store is slow, waiting is part of the work. The lead is then renewed for a loop that has lately made a step.
 """
 
 from __future__ import annotations
@@ -59,9 +61,11 @@ class BusyLoop:
         ended = threading.Event()
         thread = threading.Thread(target=self._renew, args=(ended,), name="renewal", daemon=True)
         thread.start()
+        self._leadership.has_renewer = True
         try:
             yield
         finally:
+            self._leadership.has_renewer = False
             ended.set()
             thread.join()
 
@@ -96,19 +100,25 @@ class BusyLoop:
     def _renew(self, ended: threading.Event) -> None:
         leadership = self._leadership
         while not ended.wait(max(leadership.renews_in_s(), 0) + _LATE_S if leadership.valid() else _NOT_LEADING_S):
-            present, used_s = self._round, self._used_s()
-            if present is None or self._clock() - present.began > _LONGEST_S:
-                continue
-            if leadership.renews_in_s() > 0:  # it has seen to that itself
-                present.renewed_s = used_s
-            elif used_s - present.renewed_s >= _WORKED_S:
-                present.renewed_s = used_s
+            if self._is_renewal_ours():
                 try:
                     leadership.renew()
                 except Deposed as error:  # the loop finds that out as soon as it asks
                     log.warning("not_renewed", why=str(error))
                 except Exception:
                     log.exception("not_renewed")
+
+    def _is_renewal_ours(self) -> bool:
+        if self._leadership.is_renewed_aside():
+            return self._clock() - self._leadership.kept_at <= _LONGEST_S
+        present, used_s = self._round, self._used_s()
+        if present is None or self._clock() - present.began > _LONGEST_S:
+            return False
+        is_due = self._leadership.renews_in_s() <= 0  # or the loop has seen to that itself
+        if is_due and used_s - present.renewed_s < _WORKED_S:
+            return False
+        present.renewed_s = used_s
+        return is_due
 
 
 class _FewerCollections:

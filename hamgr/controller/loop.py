@@ -47,6 +47,7 @@ _STAYS_S = 600.0  # for which a leader does not offer its place again when nobod
 _REST_S = 10.0  # for which nothing has happened before the leadership moves for its own good
 _ASK_S = 0.5
 _ANSWER_S = 0.25  # in which a member of etcd that is well has answered
+_REQUESTS_IN_A_ROW = 2  # that a quiet round may wait for
 _WITHOUT_WITNESS = 1.5  # times api-stale, until a blind leader gives way to daemons whose heartbeats it misses
 
 log = structlog.get_logger(__name__)
@@ -137,7 +138,7 @@ class Controller:
     def _round(self) -> None:
         events = self._take_events()
         self._watch_our_own_eyes()
-        with self._busy.round(self._let_actions_begin):
+        with self._busy.round(self._let_actions_begin), self._deps.store.reusing_reads():
             self._campaign_or_lead(events)
 
     def _let_actions_begin(self) -> None:
@@ -234,7 +235,8 @@ class Controller:
     def _break_s(self) -> float:
         """A longer silence of etcd is an interruption. The pause between two renewals is none, whatever is set; nor by
         default that and one attempt at a member that hangs, whose host may be the one that has to be fenced."""
-        return max(self._settings.settle_s / 2, DEFAULT_TTL_S / RENEWALS_PER_TTL) + _ANSWER_S
+        answers_s = max(_ANSWER_S, _REQUESTS_IN_A_ROW * self._deps.store.delay_s())
+        return max(self._settings.settle_s / 2, DEFAULT_TTL_S / RENEWALS_PER_TTL) + answers_s
 
     def _settled(self) -> bool:
         return self._deps.clock() - self._whole_since >= self._settings.settle_s
@@ -245,6 +247,8 @@ class Controller:
 
     def _api_answers(self) -> bool:
         """Just now: who is elected in an outage cannot even look after the sets."""
+        if self._deps.store.delay_s():
+            return False
         try:
             if (kube := self._deps.executor_deps.kube) is not None:
                 kube.ready(_ASK_S)

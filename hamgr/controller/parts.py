@@ -51,6 +51,7 @@ class Parts:
     tested_devices: dict[str, DeviceHealth] = field(default_factory=dict)  # by `DeviceReports`
     read_occupancy: Callable[[], Occupancy] = Occupancy
     unkillable: set[str] = field(default_factory=set)  # by `Failovers`: UIDs of pods that their kubelet cannot end
+    store_delay_s: Callable[[], float] = float  # as `Store.delay_s`
 
     @property
     def protects_workloads(self) -> bool:

@@ -65,8 +65,9 @@ class Takeover:
         return not self._lookout.list_silent() and self._store.get(DEPOSED) is not None
 
     def _is_gone(self, node: str, lease: int) -> bool:
-        is_lost = self._lookout.is_lost(node)
+        if not (self._lookout.is_lost(node) or self._lookout.is_unreachable(node)):
+            return False
         granted_s, left_s = self._store.lease_left_s(lease)
         if left_s >= granted_s:  # a new etcd leader has extended the lease, and a renewal would have shortened it
             return self._lookout.is_unreachable(node)
-        return is_lost and not is_renewed(granted_s, left_s)
+        return self._lookout.is_lost(node) and not is_renewed(granted_s, left_s)

@@ -166,8 +166,8 @@ class Heartbeats:
 
 def is_executor_renewing(store: Store, node: str) -> bool:
     """Whether the node's executor renewed its lease in the last second. Like a kubelet's answer, that shows a live host
-    whose hamgrd stalls. Raises StoreError."""
-    entry = store.get(PRESENT + node, budget_s=_ANSWER_S)
+    whose hamgrd stalls. The light profile has no executors. Raises StoreError."""
+    entry = None if store.config.in_kubernetes else store.get(PRESENT + node, budget_s=_ANSWER_S)
     if entry is None or not entry.lease:
         return False
     granted_s, left_s = store.lease_left_s(entry.lease, _ANSWER_S)

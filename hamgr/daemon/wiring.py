@@ -388,7 +388,9 @@ def _controller(
         kubelets=kubelets,
         catalog=sight.catalog if sight else None,
         notice=notice,
-        lookout=None if heartbeats is None else Lookout(heartbeats.hearing, heartbeats.notice, cache, kubelets),
+        lookout=None
+        if heartbeats is None
+        else Lookout(heartbeats.hearing, heartbeats.notice, cache, kubelets, store.limits.grace_s),
         alive=alive,
         on_leading=on_leading,
         alerts=alerts,

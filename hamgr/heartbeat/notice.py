@@ -26,6 +26,7 @@ _ASK_AGAIN_S = 0.5
 _ASK_ETCD_FROM_S = 1.0
 _ASK_ETCD_AGAIN_S = 0.25  # who was only about to renew its lease has done so by then
 _ANSWERS_LAST_S = 3.0
+_ROUND_TRIPS = 3  # this question, the control loop's own requests, and the next question
 _THREADS = 64  # each member that is gone holds two of them for a minute or two, and an autoscaler removes many at once
 
 log = structlog.get_logger(__name__)
@@ -45,6 +46,7 @@ class _Late:
 
     first: float
     last: float
+    until: float  # the last answer counts until then, so that a slow store can give the next one in time
 
 
 class Notice:
@@ -146,7 +148,7 @@ class Notice:
 
     def _has_missed_renewals(self, node: str) -> bool:
         late = self._late.get(node)
-        lately = late is not None and self._clock() - late.last < _ANSWERS_LAST_S
+        lately = late is not None and self._clock() < late.until
         return lately and late is not None and late.last - late.first >= _ASK_ETCD_AGAIN_S
 
     def lived_s_ago(self, node: str) -> float | None:
@@ -202,7 +204,7 @@ class Notice:
                 return  # this question hung on a dead etcd member, and later ones were answered
             before = self._late.pop(node, None)
             if not renews:
-                in_a_row = before is not None and began - before.last < _ANSWERS_LAST_S
-                self._late[node] = _Late(before.first if before is not None and in_a_row else began, began)
+                until = began + _ANSWERS_LAST_S + _ROUND_TRIPS * (self._clock() - began)
+                self._late[node] = _Late(before.first if before and began < before.until else began, began, until)
         if self._has_missed_renewals(node):
             self._on_evidence()

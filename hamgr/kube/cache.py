@@ -306,18 +306,21 @@ class Cache:
 
     def _probe(self) -> None:
         """Ask the server for a sign of life; its answer vouches for every stream that was open when we asked."""
-        pause_s = self._probe_s
+        pause_s, waited_s = self._probe_s, 0.0
         while not self._stopping.wait(pause_s):
             asked_at = self._clock()
             spared_s = self._probe_s if self.sparing else 0.0
             streaming = [reflector for reflector in self._reflectors.values() if reflector.streaming]
             try:
-                self._kube.ready(timeout_s=max(self._probe_s, 1.0) * 2)
+                self._kube.ready(timeout_s=max(self._probe_s, 1.0, min(waited_s, _BREAK_S / 2)) * 2)
             except KubeError as error:
                 log.debug("api_server_probe_failed", reason=error.reason, message=error.message)
                 pause_s = 0.0 if pause_s > self._probe_s else self._probe_s  # what was spared is made up for
+                pause_s = max(pause_s, min(error.retry_after or 0.0, _LONGEST_THROTTLE_S))
                 continue
-            pause_s = self._probe_s + spared_s
+            finally:
+                waited_s = self._clock() - asked_at  # a slow server gets more time for the next probe
+            pause_s = max(0.0, self._probe_s + spared_s - waited_s)
             for reflector in streaming:
                 reflector.vouch(asked_at)
 

@@ -44,6 +44,7 @@ STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 _PAGE = 500
 _BATCH_S = 0.25
 _LONGEST_PAUSE_S = 2.0
+_LONGEST_RETRY_AFTER_S = 10.0  # a request that is to wait for longer fails at once
 _LARGEST_LINE = 64 * 1024 * 1024
 
 
@@ -335,11 +336,13 @@ class Kube:
         def worth_repeating(error: BaseException) -> bool:
             if not isinstance(error, Unavailable) or self._closing.is_set():
                 return False
+            if (error.retry_after or 0.0) > _LONGEST_RETRY_AFTER_S:
+                return False
             return error.code == 429 or (repeatable and (error.code >= 500 or error.reason == "Unreachable"))
 
         def pause(state: Any) -> float:
             asked_for: float | None = state.outcome.exception().retry_after
-            return min(asked_for or doubled(0.1, state.attempt_number), _LONGEST_PAUSE_S)
+            return asked_for if asked_for and asked_for > 0 else doubled(0.1, state.attempt_number, _LONGEST_PAUSE_S)
 
         def sleep(seconds: float) -> None:
             self._closing.wait(min(seconds, self._deadline - time.monotonic()))

@@ -1,10 +1,10 @@
-"""The store's requests to the API server, and a clock that counts only while the API server answers."""
+"""The store's requests to the API server: their timeouts and repeats."""
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from math import inf
 from typing import Any, TypeVar
 
@@ -13,6 +13,7 @@ import structlog
 from hamgr.kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube, WatchStream
 from hamgr.kube.objects import Obj
+from hamgr.kubestore.timing import LONGEST_DELAY_S, Delays, ExpiryClock
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import StoreAuthError, StoreClosed, StoreConfigError, StoreUnavailable
 
@@ -21,59 +22,20 @@ T = TypeVar("T")
 _PAUSE_S = 0.1
 _WINDOW_S = 240
 _WATCH_AGAIN_S = 1.0
-_SLOW_S = 0.25
-_SLOW_RATE = 0.25
-_RECOVERY_S = 2.0  # after an outage, another daemon may still wait for an attempt that it sent before the end
-_STOOD_STILL_S = 1.0
+_PATIENCE_S = 8.0  # beyond a call's budget, while the API server is slow but answers
+_REFUSAL_S = 3.0  # the delay that a failed request counts as: its repeats may fail too
+_LONGEST_PAUSE_S = 60.0
 
 log = structlog.get_logger(__name__)
-
-
-class ExpiryClock:
-    """Counts the time in which another daemon could have renewed its lease. Never faster than `clock`. Thread-safe.
-
-    It stops after a failed request and while this process stands still. It runs slowly while a request is overdue.
-    """
-
-    def __init__(self, clock: Callable[[], float]) -> None:
-        self._clock = clock
-        self._lock = threading.Lock()
-        self._counted_s = 0.0
-        self._read_at = clock()
-        self._stopped_until = -inf
-        self._waiting: list[float] = []  # when each unanswered request was sent
-
-    def __call__(self) -> float:
-        with self._lock:
-            since, now = self._read_at, self._clock()
-            self._read_at = now
-            if self._waiting or now - since < _STOOD_STILL_S:
-                since = min(max(since, self._stopped_until), now)
-                slow_from = min(max(since, min(self._waiting, default=inf) + _SLOW_S), now)
-                self._counted_s += slow_from - since + (now - slow_from) * _SLOW_RATE
-            return self._counted_s
-
-    @contextmanager
-    def waiting(self) -> Iterator[None]:
-        """Surround a request."""
-        self()
-        self._waiting.append(sent := self._clock())
-        try:
-            yield
-        finally:
-            self()
-            with self._lock:
-                self._waiting.remove(sent)
-
-    def note_failure(self) -> None:
-        self._stopped_until = self._clock() + _RECOVERY_S
 
 
 class NoAnswer(Exception):
     """One attempt has failed, and may have taken effect."""
 
-    def __init__(self, cause: KubeError) -> None:
+    def __init__(self, cause: KubeError, request: str = "") -> None:
         super().__init__(cause.message)
+        self.request = request
+        self.retry_after_s = min(max(0.0, cause.retry_after or 0.0), _LONGEST_PAUSE_S)
         self.is_refusal = isinstance(cause, Forbidden | Unauthorized)
 
 
@@ -89,19 +51,33 @@ class Api:
         *,
         outwaits_refusals: bool,
     ) -> None:
-        """outwaits_refusals: an API server that has just started refuses everybody for a moment."""
+        """outwaits_refusals: for a daemon. An API server that has just started refuses everybody for a moment.
+        A daemon's timeouts also grow while the API server is slow."""
         self.clock = clock
         self.expiry_clock = ExpiryClock(clock)
         self.closed = threading.Event()
         self._kube, self._config, self._on_answer = kube, config, on_answer
-        self._outwaits_refusals = outwaits_refusals
-        self._has_answered = False
+        self._is_daemon = outwaits_refusals
+        self._delays = Delays(clock)
+        self._answered_at = -inf
+        self._not_before: dict[str, float] = {}  # by request: a Retry-After that has outlasted its call
         self._streams: set[WatchStream] = set()
 
     def close(self) -> None:
         self.closed.set()
         for stream in tuple(self._streams):
             stream.close()
+
+    def measure_delay_s(self) -> float:
+        """As `Store.delay_s`."""
+        self._delays.note(self.expiry_clock.measure_wait_s())
+        return self._delays.find_longest_s() if self._is_daemon else 0.0
+
+    def count_left_s(self, deadline: float) -> float:
+        """Return the time that a call has left. It gets more from a slow API server, but not during an outage."""
+        if self.measure_delay_s():
+            deadline = max(deadline, min(deadline, self._answered_at) + _PATIENCE_S)
+        return deadline - self.clock()
 
     def make_deadline(self, budget_s: float | None = None) -> float:
         return self.clock() + (self._config.request_timeout_s if budget_s is None else budget_s)
@@ -116,32 +92,55 @@ class Api:
             try:
                 return work()
             except NoAnswer as error:
-                is_late = self.clock() + _PAUSE_S >= deadline
-                if error.is_refusal and (not self._outwaits_refusals or (is_late and not self._has_answered)):
+                pause_s = max(_PAUSE_S, error.retry_after_s)
+                is_late = pause_s >= self.count_left_s(deadline)
+                if error.is_refusal and (not self._is_daemon or (is_late and self._answered_at == -inf)):
                     raise StoreAuthError(str(error)) from None
                 if is_late:
+                    self._postpone(error)
                     raise StoreUnavailable(str(error)) from None
-            self.closed.wait(_PAUSE_S)
+            self.closed.wait(pause_s)
 
-    def attempt(self, method: str, path: str, body: Obj | None, deadline: float) -> Obj:
+    def _postpone(self, error: NoAnswer) -> None:
+        now = self.clock()
+        waits = self._not_before | {error.request: now + error.retry_after_s}
+        self._not_before = {request: until for request, until in waits.items() if until > now}
+
+    def attempt(self, method: str, path: str, body: Obj | None, deadline: float, *, is_renewal: bool = False) -> Obj:
         """Send one request. Raises NoAnswer too."""
         if self.closed.is_set():
             raise StoreClosed()
-        sent = self.clock()
-        timeout_s = max(min(self._config.attempt_timeout_s, deadline - sent), 0.01)
+        sent, request = self.clock(), f"{method} {path}"
+        if (wait_s := self._not_before.get(request, sent) - sent) > 0:
+            text = f"the Kubernetes API server is overloaded, and has asked to wait with {request}"
+            raise NoAnswer(Unavailable(429, "TooManyRequests", text, wait_s), request)
+        timeout_s = max(min(self._choose_timeout_s(is_renewal or method == "GET"), self.count_left_s(deadline)), 0.01)
         try:
             with self.expiry_clock.waiting():
                 answer = self._kube.send_once(method, path, body, timeout_s)
         except (NotFound, Conflict, AlreadyExists):
             raise
         except (Unavailable, Forbidden, Unauthorized) as error:
-            self.expiry_clock.note_failure()
-            raise NoAnswer(error) from None
+            failure = NoAnswer(error, request)
+            self._delays.note(0.0 if error.reason == "Timeout" else _REFUSAL_S)
+            self.expiry_clock.note_failure(min(self.clock() - sent, timeout_s) + failure.retry_after_s)
+            raise failure from None
         except KubeError as error:
-            raise StoreConfigError(f"Kubernetes refuses {method} {path}: {error.message}") from None
-        self._has_answered = True
-        self._on_answer(self.clock() - sent)
+            raise StoreConfigError(f"Kubernetes refuses {request}: {error.message}") from None
+        finally:
+            self._delays.note(took_s := self.clock() - sent)
+        self._answered_at = self.clock()
+        if is_renewal:
+            self.expiry_clock.note_renewal(took_s)
+        self._on_answer(took_s)
         return answer
+
+    def _choose_timeout_s(self, is_cheap: bool) -> float:
+        """The first cheap request that hangs is repeated early, so that a renewal can still extend its short lease."""
+        usual_s = self._config.attempt_timeout_s
+        if self.measure_delay_s():
+            return max(usual_s, LONGEST_DELAY_S)
+        return usual_s / 3 if is_cheap and self._is_daemon else usual_s
 
     def follow(self, path: str, take: Callable[[str, Obj], None], **selector: str) -> None:
         """Pass a collection's objects and changes to `take`, in a thread. Only a hint: events may be late or lost."""

@@ -6,8 +6,10 @@ import base64
 import queue
 import threading
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from math import inf
 from types import MappingProxyType
@@ -19,7 +21,7 @@ from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET, Obj, revision_of, uid_of
 from hamgr.kubestore.api import Api, NoAnswer
-from hamgr.kubestore.leases import Leases
+from hamgr.kubestore.leases import GRACE_S, Leases
 from hamgr.kubestore.rows import KEPT, STATE_BYTES, Row, Rows, fit, unpack
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import LeaseLost, StoreError, StoreFull, StoreUnavailable
@@ -35,6 +37,7 @@ _LATER = 1.2  # times `silence_s`, so that the read that goes with a renewal com
 _ALARM_BYTES = STATE_BYTES * 9 // 10
 _VERDICT_LASTS_S = 10.0
 _ABSENT = Row("", 0, 0, 0)
+_REUSES_FROM = ContextVar("reuses_from", default=inf)  # when this thread entered `reusing_reads`
 
 log = structlog.get_logger(__name__)
 
@@ -65,7 +68,7 @@ class _Version:
 class KubeStore(Store):
     """It owns `kube`. Only a daemon's store ends leases: a command may run on a laptop with any clock and network."""
 
-    limits = Limits(events=KEPT["events/"], fences=20, message_bytes=64_000, expiry_delay_s=10.0)
+    limits = Limits(events=KEPT["events/"], fences=20, message_bytes=64_000, expiry_delay_s=30.0, grace_s=GRACE_S)
 
     def __init__(
         self,
@@ -103,18 +106,30 @@ class KubeStore(Store):
     def staleness_s(self) -> float:
         return max(0.0, self.clock() - self._confirmed_at)
 
+    def delay_s(self) -> float:
+        return self._api.measure_delay_s()
+
+    @contextmanager
+    def reusing_reads(self) -> Iterator[None]:
+        outer = _REUSES_FROM.set(self.clock())
+        try:
+            yield
+        finally:
+            _REUSES_FROM.reset(outer)
+
     def alarms(self) -> tuple[str, ...]:
         return (FULL,) if (self._latest or self._fetch(self._api.make_deadline())).size > _ALARM_BYTES else ()
 
     def read_each(self, prefixes: Collection[str], known: Mapping[str, Entry] | None = None) -> dict[str, Snapshot]:
-        version = self._hide_abandoned(self._fetch(self._api.make_deadline()))
+        version = self._hide_abandoned(self._read())
         return {prefix: version.select(prefix, known) for prefix in prefixes}
 
     def read(self, prefix: str = "") -> Snapshot:
         return self.read_each([prefix])[prefix]
 
     def get(self, key: str, *, budget_s: float | None = None) -> Entry | None:
-        row = self._hide_abandoned(self._fetch(self._api.make_deadline(budget_s))).rows.get(key)
+        version = self._read() if budget_s is None else self._fetch(self._api.make_deadline(budget_s))
+        row = self._hide_abandoned(version).rows.get(key)
         return None if row is None else row.to_entry()
 
     def watch(self, since: Snapshot, on_change: OnChange) -> Watch:
@@ -140,9 +155,9 @@ class KubeStore(Store):
         deadline = self._api.make_deadline(budget_s)
         leased = {key: value if isinstance(value, Leased) else Leased(value, 0) for key, value in (puts or {}).items()}
         texts = {key: encode(each.value).decode() for key, each in leased.items()}
-        lost = [
-            one for one in {each.lease for each in leased.values()} if one and not self._leases.exists(one, deadline)
-        ]
+        leases = {each.lease for each in leased.values()} - {0}
+        unsure = (one for one in leases if not self._leases.was_granted_since(one, _REUSES_FROM.get()))
+        lost = [one for one in unsure if not self._leases.exists(one, deadline)]
 
         def change(old: Rows, revision: int) -> Rows | None:
             if any(old.get(key, _ABSENT).mod_revision != wanted for key, wanted in (compares or {}).items()):
@@ -169,12 +184,24 @@ class KubeStore(Store):
     def keep_alive(self, lease: int, budget_s: float | None = None) -> float:
         return self._leases.renew(lease, self._api.make_deadline(budget_s))
 
+    def renew_and_get(self, lease: int, key: str, budget_s: float) -> tuple[float, Entry | None]:
+        began = self.clock()
+        with ThreadPoolExecutor(1, "store read") as pool:
+            entry = pool.submit(self.get, key, budget_s=budget_s)
+            self.keep_alive(lease, budget_s=budget_s)
+        return began, entry.result()
+
+    def grace_s(self, lease: int) -> float:
+        return self._leases.get_grace_s(lease)
+
     def lease_left_s(self, lease: int, budget_s: float | None = None) -> tuple[int, int]:
         return self._leases.measure_left_s(lease, self._api.make_deadline(budget_s))
 
     def revoke(self, lease: int) -> None:
         self._leases.delete(lease, self._api.make_deadline())
-        self._drop_keys_of({lease})
+        known = self._find_reusable()
+        if known is None or any(row.lease == lease for row in known.rows.values()):
+            self._drop_keys_of({lease})
 
     def full_key(self, key: str) -> str:
         return f"{key} of Secret {self.config.namespace}/{self._name}"
@@ -209,7 +236,7 @@ class KubeStore(Store):
                     if is_fresh:
                         return rows is not None, old, is_repeat
                 except (Conflict, NotFound):
-                    if self.clock() >= deadline:
+                    if self._api.count_left_s(deadline) <= 0:
                         raise StoreUnavailable(f"others write Secret {self._name} too often") from None
                 except NoAnswer:
                     is_repeat = True
@@ -218,7 +245,7 @@ class KubeStore(Store):
                     if is_fresh:
                         raise
 
-        if not self._writing.acquire(timeout=max(0.0, deadline - self.clock())):
+        if not self._writing.acquire(timeout=max(0.0, self._api.count_left_s(deadline))):
             raise StoreUnavailable("the Kubernetes API server has not answered an earlier write")
         try:
             base = self._latest
@@ -234,6 +261,13 @@ class KubeStore(Store):
         new = _Version(old.uid, revision_of(answer), revision, rows, len(packed))
         self._take(new, confirmed_at=sent)
         return new
+
+    def _read(self) -> _Version:
+        return self._find_reusable() or self._fetch(self._api.make_deadline())
+
+    def _find_reusable(self) -> _Version | None:
+        with self._lock:
+            return self._latest if self._confirmed_at >= _REUSES_FROM.get() else None
 
     def _fetch(self, deadline: float) -> _Version:
         """Read the Secret. A GET without a resourceVersion is linearizable."""
@@ -313,7 +347,7 @@ class KubeStore(Store):
         while not self._api.closed.wait(_TEND_S):
             try:
                 with suppress(StoreError):
-                    if self._watches and self.staleness_s() > _LATER * self.config.silence_s:
+                    if self._watches and self.staleness_s() > _LATER * self.config.silence_s + self.delay_s():
                         self._fetch(self._api.make_deadline())
                     if self._is_daemon:
                         self._leases.expire_due()

@@ -3,7 +3,7 @@
 The leader key hangs on a lease; its create revision is the token. Every write of state compares it inside the same
 transaction. The lease is renewed (`renew`) only for a control loop that is seen to work, never by a timer alone: one
 that hangs must lose it. Locally the leader stops trusting itself at `deadline`: the time at which the last successful
-renewal was *sent*, plus TTL, minus a margin.
+renewal was *sent*, plus TTL and the grace period of a slow store, minus a margin.
 
 One more thing can be late: our own attempt, stuck in a frozen member of etcd while its repeat went through another.
 So each guarded write also compares and bumps the key `writes`; of several copies of one write exactly one takes effect,
@@ -83,6 +83,11 @@ class Leadership:
         self._token: Token | None = None
         self._lease = 0
         self._sent = float("-inf")
+        self._deadline = float("-inf")
+        self.kept_at = float("-inf")
+        """When the control loop last called `keep`."""
+        self.has_renewer = False
+        """Whether another thread calls `renew` while the store is slow."""
         self._unanswered = False  # whether a renewal was tried since the last one that succeeded
         self._last_write = 0
         self._claim: Json = None
@@ -104,7 +109,7 @@ class Leadership:
     @property
     def deadline(self) -> float:
         """Monotonic time until which we may act as the leader."""
-        return self._sent + self._ttl_s - self._margin_s
+        return self._deadline
 
     @property
     def last_write(self) -> int:
@@ -156,10 +161,12 @@ class Leadership:
             self._forget_lease(lease)
             return None
         with self._renewing, self._lock:
-            self._lease, self._sent, self._claim, self._unanswered = lease, sent, claim, False
+            self._lease, self._claim, self.kept_at = lease, claim, self._clock()
+            self._note_renewal(sent)
             self._token = Token(entry.create_revision)
             self._last_write = result.entries[WRITES].mod_revision
-            self._overlap_until = self._clock() + self._ttl_s if DEPOSED in result.entries else None
+            overlap_s = self._ttl_s + self._store.limits.grace_s
+            self._overlap_until = self._clock() + overlap_s if DEPOSED in result.entries else None
             return self._token
 
     def depose(self, leader: Entry, last_write: int) -> bool:
@@ -241,15 +248,15 @@ class Leadership:
             return self.valid()
         remaining = self.deadline - self._clock()
         if remaining <= 0:
+            lasted_s = round(self.deadline - self._sent, 1)
             self._step_down()
             why = "the store did not answer" if self._unanswered else "it was paused, or too busy to renew it"
-            raise Deposed(f"leadership of {self.node} ran out after {self._ttl_s - self._margin_s:g} s: {why}")
+            raise Deposed(f"leadership of {self.node} ran out after {lasted_s:g} s: {why}")
         # Two members are tried, no more: the control loop has other things to do, and is back here soon.
         budget_s = min(remaining, 2 * self._store.config.attempt_timeout_s)
         self._unanswered = True
         try:
-            sent = self._store.keep_alive(self._lease, budget_s=budget_s)
-            leader = self._store.get(LEADER, budget_s=budget_s)
+            sent, leader = self._store.renew_and_get(self._lease, LEADER, budget_s)
         except LeaseLost:
             self._step_down()
             raise Deposed(f"the leader lease of {self.node} has expired or was revoked") from None
@@ -264,12 +271,21 @@ class Leadership:
             # Fences and actions have left off meanwhile, or are about to: only a next leader goes on with them.
             self._step_down()
             raise Deposed(f"{self.node} has renewed its leadership too late")
-        self._sent, self._unanswered = sent, False
+        self._note_renewal(sent)
         return self.valid()
+
+    def _note_renewal(self, sent: float) -> None:
+        self._sent, self._unanswered = sent, False
+        self._deadline = sent + self._ttl_s + self._store.grace_s(self._lease) - self._margin_s
+
+    def is_renewed_aside(self) -> bool:
+        """Whether `keep` leaves the renewals to another thread. With a slow store, the loop would do nothing else."""
+        return self.has_renewer and self._store.delay_s() > 0
 
     def keep(self) -> None:
         """`renew`, for the control loop between any two pieces of its work. Raises Deposed when we may not go on."""
-        if not self.renew():
+        self.kept_at = self._clock()
+        if not (self.valid() if self.is_renewed_aside() else self.renew()):
             raise Deposed(f"{self.node} could not renew its leadership in time")
 
     def _put_in_order(self, leader: Entry, budget_s: float) -> bool:
@@ -380,7 +396,7 @@ class Leadership:
 
     def _step_down(self) -> None:
         self._token = None
-        self._sent = float("-inf")
+        self._sent = self._deadline = float("-inf")
 
     def _forget_lease(self, lease: int) -> None:
         try:

@@ -184,7 +184,7 @@ class Membership:
 
     def renewed_until(self) -> float:
         """Monotonic time before which nobody can have seen our lease expire; -inf when we are no member."""
-        return self._sent + self._info.ttl_s
+        return self._sent + self._info.ttl_s + self._store.grace_s(self._lease)
 
     def join(self, wait_s: float | None = None) -> None:
         """Become a member; waits up to `wait_s` (default: the TTL and a little) for the lease of a crashed predecessor.
@@ -296,8 +296,8 @@ class Membership:
                 self._stop.wait(POLL_S)
 
     def _renew_once(self, interval: float) -> None:
-        sent = self._store.keep_alive(self._lease, budget_s=max(interval, self._store.config.attempt_timeout_s * 2))
-        mine = self._store.get(self._key)
+        budget_s = max(interval, self._store.config.attempt_timeout_s * 2)
+        sent, mine = self._store.renew_and_get(self._lease, self._key, budget_s)
         if mine is None or mine.lease != self._lease:
             raise LeaseLost(f"the entry of {self._info.node} was deleted or taken over by another hamgrd")
         self._sent = sent

@@ -3,11 +3,13 @@
 There are two back ends, `hamgr.store.etcd_store` and `hamgr.kubestore`; tests/integration/store runs against both.
 Everything may be called from any thread. Reads are linearizable. A call ends within `request_timeout_s` with a result
 or one of the errors of `hamgr.store.errors`. No lease ends before its TTL has passed since its last renewal was sent.
+While `delay_s` is above 0, a call may take some seconds more than its budget.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence, Sized
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from importlib import import_module
 from typing import Self
@@ -45,12 +47,14 @@ class TxnResult:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What differs between the back ends. expiry_delay_s: how long to wait for a lease beyond its TTL."""
+    """What differs between the back ends. expiry_delay_s: how long to wait for a lease beyond its TTL.
+    grace_s: the most that `Store.grace_s` returns."""
 
     events: int = 1000
     fences: int = 100
     message_bytes: int = 1 << 20
     expiry_delay_s: float = 1.0
+    grace_s: float = 0.0
 
 
 class Store:
@@ -80,6 +84,17 @@ class Store:
     def staleness_s(self) -> float:
         """Seconds since we last had a linearizable answer; while a watch runs it stays below `silence_s` or so."""
         raise NotImplementedError
+
+    def delay_s(self) -> float:
+        """How long a request may take, judged by the last seconds. 0 while the store is quick, and always for etcd."""
+        return 0.0
+
+    def reusing_reads(self) -> AbstractContextManager[None]:
+        """In this block, the thread's reads may reuse the answer to any request that was sent since the block began.
+
+        A `get` with a budget always asks the store.
+        """
+        return nullcontext()
 
     def alarms(self) -> tuple[str, ...]:
         """FULL, or etcd's NOSPACE and CORRUPT. Raises StoreUnavailable."""
@@ -148,6 +163,14 @@ class Store:
         Raises LeaseLost when it has ended.
         """
         raise NotImplementedError
+
+    def renew_and_get(self, lease: int, key: str, budget_s: float) -> tuple[float, Entry | None]:
+        """`keep_alive` and `get`. Neither request was sent before the returned time."""
+        return self.keep_alive(lease, budget_s=budget_s), self.get(key, budget_s=budget_s)
+
+    def grace_s(self, lease: int) -> float:
+        """By how much our last grant or renewal of the lease outlasts its TTL, because the store was slow."""
+        return 0.0
 
     def lease_left_s(self, lease: int, budget_s: float | None = None) -> tuple[int, int]:
         """Of a lease that anybody holds: for how many seconds it was granted, and how many whole ones are left of them

@@ -16,7 +16,11 @@ _DIALS_PER_ROUND = 4
 class Lookout:
     """Used by the control thread alone. Without Kubernetes, `cache` and `kubelets` are None."""
 
-    def __init__(self, hearing: Hearing, notice: Notice, cache: Cache | None, kubelets: Kubelets | None) -> None:
+    def __init__(
+        self, hearing: Hearing, notice: Notice, cache: Cache | None, kubelets: Kubelets | None, grace_s: float = 0.0
+    ) -> None:
+        """grace_s: by how much a slow store may extend a lease."""
+        self._until_s = _JUDGE_UNTIL_S + 2 * grace_s
         self._hearing = hearing
         self._notice = notice
         self._cache = cache
@@ -39,7 +43,7 @@ class Lookout:
 
     def list_silent(self) -> set[str]:
         """Return the peers whose heartbeats stopped in the last seconds."""
-        return {name for name, for_s in self._hearing.silences().items() if _JUDGE_FROM_S <= for_s < _JUDGE_UNTIL_S}
+        return {name for name, for_s in self._hearing.silences().items() if _JUDGE_FROM_S <= for_s < self._until_s}
 
     def is_lost(self, name: str) -> bool:
         """Judge a node as a leader would. All daemons vote, because a follower has not read the cluster file."""

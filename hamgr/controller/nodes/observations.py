@@ -51,17 +51,20 @@ class NodeObservations:
         kubelets: Kubelets | None = None,
         hosts: Snapshot | None = None,
         notice: Notice | None = None,
+        grace_s: Callable[[], float] = float,
     ) -> None:
         """goodbyes: what daemons said that were gone before we led; what is said later is seen below members/.
         kubelets: asked about nodes whose Lease is late; None: then the Lease alone counts.
         notice: what the members hear of each other; None: then their leases in etcd alone count.
+        grace_s: by how much member leases are extended at present, because the store is slow.
         """
+        self._grace_s = grace_s
         self._kubelets = kubelets
         self._notice = notice
         self._clock = clock
         self._promises: dict[str, Any] = {} if promises is None else dict(promises.values)
         self._gone_since: dict[str, float] = {}
-        self._ttl_s: dict[str, int] = {}  # of member leases that are gone
+        self._ttl_s: dict[str, float] = {}  # of member leases that are gone
         self._began = clock()
         self._unready: dict[str, tuple[object, float]] = {}  # node: since when by its own word, and by our clock
         self._none_heard_at = -inf  # when no member's kubelet got through to the API server, last
@@ -95,7 +98,7 @@ class NodeObservations:
                 gone = self.members.pop(node, None)
                 self._gone_since[node] = self._clock()
                 if gone is not None:
-                    self._ttl_s[node] = gone.ttl_s
+                    self._ttl_s[node] = gone.ttl_s + self._grace_s()
                 continue
             try:
                 info = MemberInfo.from_json(change.value)
@@ -311,7 +314,9 @@ class NodeObservations:
         """Whether the member key of a node that is down since then is only there because its lease still runs: its
         hamgrd was heard before, and was not since. A key that stays longer than that is renewed."""
         member = self.members.get(node)
-        if member is None or self._notice is None or self._clock() - down_since > _KEY_STAYS_TTLS * member.ttl_s:
+        if member is None or self._notice is None:
+            return False
+        if self._clock() - down_since > _KEY_STAYS_TTLS * (member.ttl_s + self._grace_s()):
             return False
         return self._notice.heard_since(node, member.id, down_since) is False
 

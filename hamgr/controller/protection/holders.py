@@ -28,6 +28,7 @@ from hamgr.protection.workloads import Placement, Workload
 _FIRST_PAUSE_S = 2.0  # by then the watches show what the last fence has deleted
 _LONGEST_PAUSE_S = 30.0
 _STALLED_S = 3.0  # for so long the fence of a node may be held up by others before a workload gets its own
+_REQUESTS_TO_DETACH = 16  # in a row: a second fence would only add to the load of a slow API server
 _JUDGE_EVERY_S = 1.0
 _STRANDED = "stranded"
 _DECISIONS = ("cannot-start", "until-not-ready", "node-returned", "disk-contested")  # skips that are judged anew
@@ -100,7 +101,8 @@ class Holders:
         if running:
             note = next((render(step.code, step.data) for step in running[0].steps[-1:] if _is_wait(step.code)), "")
             fencing = replace(holder, is_fencing=True, fence_note=note)
-            if self.losses.get(node) is not Loss.LOST or not all(_is_stalled(each, now) for each in running):
+            limit_s = _STALLED_S + _REQUESTS_TO_DETACH * self._parts.store_delay_s()
+            if self.losses.get(node) is not Loss.LOST or not all(_is_stalled(each, now, limit_s) for each in running):
                 return fencing
             free = self._describe_unfenced(failover, placement, holder, here)
             return free if free.fence and not (free.hold or free.unprovable or free.retry_in_s > 0) else fencing
@@ -187,12 +189,12 @@ def _is_wait(code: str) -> bool:
     return code.startswith(("waiting-", "kube-", "request-"))
 
 
-def _is_stalled(record: FenceRecord, now: float) -> bool:
+def _is_stalled(record: FenceRecord, now: float, limit_s: float) -> bool:
     """Whether the fence of a node has not come to its detaches in time."""
     if any(step.phase == Phase.DETACH for step in record.steps):  # at an earlier level
         return False
     began = next((step.at for step in record.steps if step.phase == Phase.CUT), now)
-    return record.target.pods is None and record.phase in (Phase.CUT, Phase.DELETE) and now - began > _STALLED_S
+    return record.target.pods is None and record.phase in (Phase.CUT, Phase.DELETE) and now - began > limit_s
 
 
 def _sum_up_attempts(node: str, own: Sequence[FenceRecord], workload: str, now: float) -> Holder:

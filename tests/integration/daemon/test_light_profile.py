@@ -102,7 +102,7 @@ def test_an_outage_of_the_api_server_ends_no_membership_and_a_crash_does(light, 
         wait_until(lambda: len(store.read("members/").entries) == 2 and store.get("status"), 60)
         members, term = store.read("members/").entries, store.get("leader").create_revision
         proxy.freeze()
-        time.sleep(12)
+        time.sleep(15)  # longer than a term with its grace period
         proxy.thaw()
         wait_until(lambda: (leader := store.get("leader")) and leader.create_revision > term)
         time.sleep(6)  # longer than a lease
