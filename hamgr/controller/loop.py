@@ -247,7 +247,7 @@ class Controller:
 
     def _api_answers(self) -> bool:
         """Just now: who is elected in an outage cannot even look after the sets."""
-        if self._deps.store.delay_s():
+        if self._deps.store.delay_s() > _ASK_S:
             return False
         try:
             if (kube := self._deps.executor_deps.kube) is not None:

@@ -30,6 +30,7 @@ from hamgr.fencer.seen import PodSeen, Seen
 from hamgr.fencer.workload_requests import WorkloadsHindered
 from hamgr.kube.at_once import at_once
 from hamgr.kube.errors import KubeError, Unavailable
+from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import Obj
 from hamgr.kube.pods import ended_cleanly
 
@@ -208,6 +209,7 @@ class Run:
         with ThreadPoolExecutor(thread_name_prefix="fence look") as pool:
             node = pool.submit(observe.see_node, kube, name) if needs_node else None
             rivals = pool.submit(observe.see_rivals, kube, record, self._around.cluster) if needs_rivals else None
+            ids = pool.submit(_read_needed_ids, kube, record, seen) if phase is Phase.DELETE else None
             if phase in (Phase.DELETE, Phase.DETACH) and record.protected:
                 on_node = observe.list_pods_on_node(kube, record)
                 seen = replace(
@@ -217,8 +219,9 @@ class Run:
                 seen = replace(seen, pods=self._look_at_pods(record))
             if phase is Phase.DETACH:
                 seen = replace(seen, attachments=observe.see_attachments(kube, record))
-            if _needs_node_ids(record, seen):
-                seen = replace(seen, node_ids=read_node_ids(kube, name))
+                seen = replace(seen, node_ids=_read_needed_ids(kube, record, seen))
+        if ids is not None:
+            seen = replace(seen, node_ids=ids.result())
         if rivals is not None:
             seen = replace(seen, rivals=rivals.result())
             self._awaits_rivals = bool(machine.list_leaving_rivals(seen))
@@ -424,11 +427,9 @@ class Run:
             self._check_not_superseded()
 
 
-def _needs_node_ids(record: FenceRecord, seen: Seen) -> bool:
-    """They are compared before a pod is deleted, and in each round of the detach."""
+def _read_needed_ids(kube: Kube, record: FenceRecord, seen: Seen) -> dict[str, str]:
     has_ids = any(each.node_id for each in record.volumes) or any(each.node_id for each in seen.attachments.values())
-    deletes = record.phase is Phase.DELETE and any(pod.present for pod in seen.pods.values())
-    return has_ids and not record.proofs and (deletes or record.phase is Phase.DETACH)
+    return read_node_ids(kube, record.target.node) if has_ids and not record.proofs else {}
 
 
 class _Permit:

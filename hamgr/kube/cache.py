@@ -320,7 +320,7 @@ class Cache:
                 continue
             finally:
                 waited_s = self._clock() - asked_at  # a slow server gets more time for the next probe
-            pause_s = max(0.0, self._probe_s + spared_s - waited_s)
+            pause_s = max(0.0, self._probe_s + spared_s - max(0.0, waited_s - self._probe_s))
             for reflector in streaming:
                 reflector.vouch(asked_at)
 
