@@ -19,22 +19,39 @@ from hamgr.kube.errors import Barred, Conflict, Forbidden, KubeError, NotFound
 from hamgr.kube.fence_taint import set_fence_taint
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import FENCED
-from hamgr.kube.objects import NAMESPACE, NODE, POD, PVC, VOLUME_ATTACHMENT, labels_of, name_of, revision_of, uid_of
+from hamgr.kube.objects import (
+    NAMESPACE,
+    NODE,
+    POD,
+    PVC,
+    SECRET,
+    VOLUME_ATTACHMENT,
+    Obj,
+    labels_of,
+    name_of,
+    revision_of,
+    uid_of,
+)
 from hamgr.kube.rights import Right, find_missing
 from hamgr.kube.volumes import delete_attachment, in_use, volume_of
-from hamgr.kube.webhooks import FrailWebhook, list_frail_webhooks
+from hamgr.kube.webhooks import FrailWebhook, add_timeouts_s, list_frail_webhooks
+from hamgr.kubestore.leases import LABEL_STORE
+from hamgr.kubestore.store import name_secret
 from hamgr.protection.workloads import Workload
+from hamgr.store.config import StoreConfig
 
 CODES = INCONCLUSIVE | {"fence-refused", "rights-missing", "unstartable", "webhook-dies-with-node", "webhooks-unseen"}
 _WEBHOOKS_S = 5.0
+_STORE_WAITS_S = 3  # for dead webhooks at each write, and still keeps a leader
 _RIGHT_S = 300.0  # the dry runs notice the loss of a right earlier
 
 
 class Rehearsal:
     """Thread-safe. It remembers for a while what several workloads share: granted rights, and the webhooks."""
 
-    def __init__(self, kube: Kube, cache: Cache, clock: Callable[[], float]) -> None:
+    def __init__(self, kube: Kube, cache: Cache, clock: Callable[[], float], store: StoreConfig | None = None) -> None:
         """kube: from `Kube.rehearse`."""
+        self._store = store if store is not None and store.in_kubernetes else None
         self._kube, self._cache, self._clock = kube, cache, clock
         self._granted_at: dict[Right, float] = {}
         self._lock = threading.Lock()
@@ -106,15 +123,47 @@ class Rehearsal:
         if (webhooks := self._list_webhooks()) is None:
             text = f"hamgrd may not list admission webhooks, so it cannot tell whether one would die with {name}"
             yield Finding("webhooks-unseen", f"{text}. Upgrade the chart, or apply config/rbac.yaml", resource=name)
-        for webhook in (each for each in webhooks or () if node and each.node in ("", node)):
-            if self._is_needed(webhook, subject):
-                where = f"runs only on {node}" if webhook.node else "has no ready pod"
-                text = (
-                    f"admission webhook {webhook.spec['name']} (Service {webhook.service}) {where}, and a failover of "
-                    f"{name} waits until it answers again. Run it on a second node, or set failurePolicy: Ignore"
+        dying = [each for each in webhooks or () if node and each.node in ("", node)]
+        of_store = self._find_store_obstacles(dying)
+        for webhook in dying:
+            if webhook in of_store and self._store is not None:
+                remedy = (
+                    "It is called for writes to hamgr's store: run it on a second node, or exclude the namespace "
+                    f"{self._store.namespace} with its namespaceSelector"
                 )
-                code = UNSURE if webhook.spec.get("matchConditions") else "webhook-dies-with-node"
-                yield Finding(code, text, resource=name, node=node)
+            elif webhook.fails_closed and self._is_needed(webhook, subject):
+                remedy = "Run it on a second node, or set failurePolicy: Ignore"
+            else:
+                continue
+            where = f"runs only on {node}" if webhook.node else "has no ready pod"
+            until = "it answers again" if webhook.fails_closed else f"{node} is NotReady"
+            text = (
+                f"admission webhook {webhook.spec['name']} (Service {webhook.service}) {where}, and a failover of "
+                f"{name} waits until {until}. {remedy}"
+            )
+            code = UNSURE if webhook.spec.get("matchConditions") else "webhook-dies-with-node"
+            yield Finding(code, text, resource=name, node=node)
+
+    def _find_store_obstacles(self, dying: Sequence[FrailWebhook]) -> list[FrailWebhook]:
+        """Return those that would stop the light store. One that fails open holds each write for its timeout."""
+        if (store := self._store) is None:
+            return []
+        secret: Obj = {"metadata": {}}
+        if any(each.spec.get("objectSelector") for each in dying):
+            path = SECRET.path(name_secret(store.cluster), store.namespace)
+            secret = self._kube.send_once("GET", path, None, self._kube.config.read_timeout_s)
+        writes = [(operation, "leases", {LABEL_STORE: store.cluster}) for operation in ("CREATE", "UPDATE", "DELETE")]
+        writes.append(("UPDATE", "secrets", dict(labels_of(secret))))
+        concerned = [
+            each
+            for each in dying
+            if any(each.intercepts(*write) for write in writes) and self._covers(each, store.namespace)
+        ]
+        found = [each for each in concerned if each.fails_closed]
+        for write in writes:
+            hanging = [each for each in concerned if each.node and not each.fails_closed and each.intercepts(*write)]
+            found += hanging if add_timeouts_s(hanging) > _STORE_WAITS_S else []
+        return found
 
     def _list_webhooks(self) -> list[FrailWebhook] | None:
         with self._lock:
@@ -136,11 +185,12 @@ class Rehearsal:
             return True
         if not any(webhook.intercepts(each, "pods", labels_of(subject.pod)) for each in ("CREATE", "DELETE")):
             return False
+        return self._covers(webhook, subject.namespace)
+
+    def _covers(self, webhook: FrailWebhook, namespace: str) -> bool:
         selector = webhook.spec.get("namespaceSelector")
         with suppress(Forbidden):
-            return not selector or matches_selector(
-                selector, labels_of(self._kube.get(NAMESPACE.path(subject.namespace)))
-            )
+            return not selector or matches_selector(selector, labels_of(self._kube.get(NAMESPACE.path(namespace))))
         return False
 
 

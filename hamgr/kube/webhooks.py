@@ -1,9 +1,9 @@
-"""Finds the admission webhooks that would reject a request while one node is dead."""
+"""Finds the admission webhooks that would reject or delay a request while one node is dead."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from hamgr.kube.affinity import matches_selector
@@ -14,38 +14,60 @@ from hamgr.kube.services import SERVICE_NAME
 
 _GROUP = "/apis/admissionregistration.k8s.io/v1"
 POLICY = Kind("ValidatingAdmissionPolicy", _GROUP, "validatingadmissionpolicies", namespaced=False)
+_API_GROUPS = {"volumeattachments": "storage.k8s.io", "leases": "coordination.k8s.io"}
+_DEFAULT_TIMEOUT_S = 10
 _CONFIGURATIONS = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
 
 
 @dataclass(frozen=True, slots=True)
 class FrailWebhook:
-    """A webhook that fails closed, and has ready endpoints on one node at most. node: empty if it has none."""
+    """A webhook that has ready endpoints on one node at most. node: empty if it has none."""
 
     spec: Obj
     service: str
     node: str
+    is_mutating: bool = False
+
+    @property
+    def fails_closed(self) -> bool:
+        return self.spec.get("failurePolicy") != "Ignore"
+
+    @property
+    def timeout_s(self) -> int:
+        return int(self.spec.get("timeoutSeconds") or _DEFAULT_TIMEOUT_S)
 
     def intercepts(self, operation: str, resource: str, labels: Mapping[str, str]) -> bool:
-        """resource: of the core or the storage API group. This ignores the `namespaceSelector`."""
-        group = "storage.k8s.io" if resource == "volumeattachments" else ""
+        """This ignores the `namespaceSelector`."""
+        group = _API_GROUPS.get(resource, "")
         wanted = {"operations": {operation, "*"}, "apiGroups": {group, "*"}, "resources": {resource, "*", "*/*"}}
-        rules = listed_in(self.spec, "rules")
+        scope = "Cluster" if resource in ("nodes", "volumeattachments") else "Namespaced"
+        rules = (rule for rule in listed_in(self.spec, "rules") if rule.get("scope", "*") in ("*", scope))
         is_ruled = any(all(names.intersection(rule.get(key) or ()) for key, names in wanted.items()) for rule in rules)
         return is_ruled and matches_selector(self.spec.get("objectSelector") or {}, labels)
 
 
 def list_frail_webhooks(kube: Kube, cache: Cache) -> Iterator[FrailWebhook]:
     """Raises KubeError."""
-    configurations = (each for plural in _CONFIGURATIONS for each in kube.list(f"{_GROUP}/{plural}").items)
-    specs = (spec for each in configurations for spec in listed_in(each, "webhooks"))
-    strict = [each for each in specs if each.get("failurePolicy") != "Ignore" and each["clientConfig"].get("service")]
+    hosted = [
+        (spec, plural.startswith("mutating"))
+        for plural in _CONFIGURATIONS
+        for each in kube.list(f"{_GROUP}/{plural}").items
+        for spec in listed_in(each, "webhooks")
+        if spec["clientConfig"].get("service")
+    ]
     nodes: dict[str, set[str]] = defaultdict(set)
-    for each in cache.list(ENDPOINT_SLICE) if strict else ():
+    for each in cache.list(ENDPOINT_SLICE) if hosted else ():
         serving = (one for one in listed_in(each, "endpoints") if (one.get("conditions") or {}).get("ready", True))
         nodes[f"{namespace_of(each)}/{labels_of(each).get(SERVICE_NAME)}"] |= {
             one.get("nodeName", "") for one in serving
         }
-    for spec in strict:
+    for spec, is_mutating in hosted:
         service = "{namespace}/{name}".format_map(spec["clientConfig"]["service"])
         if service in nodes and len(nodes[service]) <= 1 and "" not in nodes[service]:
-            yield FrailWebhook(spec, service, min(nodes[service], default=""))
+            yield FrailWebhook(spec, service, min(nodes[service], default=""), is_mutating)
+
+
+def add_timeouts_s(webhooks: Collection[FrailWebhook]) -> int:
+    """Return how long a request waits if none answers. Mutating ones are called in turn, then the others at once."""
+    validating_s = max((each.timeout_s for each in webhooks if not each.is_mutating), default=0)
+    return sum(each.timeout_s for each in webhooks if each.is_mutating) + validating_s

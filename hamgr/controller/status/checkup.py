@@ -67,7 +67,9 @@ class Checkup:
         if (kube := deps.executor_deps.kube) is None or deps.cache is None:
             return
         pulls = AdvancePulls(background.images, parts.clock)
-        self.rehearsals = Rehearsals(kube, deps.cache, pulls, parts.rehearsed, parts.clock, self._note_news)
+        self.rehearsals = Rehearsals(
+            kube, deps.cache, pulls, parts.rehearsed, parts.clock, self._note_news, deps.store.config
+        )
         self.rehearsals.inherit(_list_checked(previous), (*previous.findings, *previous.notices))
         background.chores.append(self.rehearsals)
         if deps.catalog is not None:

@@ -93,7 +93,7 @@ class Doctor:
 
     def _rehearse(self, kube: Kube, facts: Facts, subjects: Mapping[str, list[Subject]]) -> Iterator[Finding]:
         rehearsal, deadline = (
-            Rehearsal(kube.rehearse(), facts.cache, time.monotonic),
+            Rehearsal(kube.rehearse(), facts.cache, time.monotonic, facts.etcd),
             time.monotonic() + _REHEARSE_FOR_S,
         )
         for name, own in subjects.items():

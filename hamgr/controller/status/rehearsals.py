@@ -24,6 +24,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Barred, KubeError
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import uid_of
+from hamgr.store.config import StoreConfig
 
 EVERY_S = 10.0
 REQUESTS_PER_S, _BURST = 8, 40
@@ -66,12 +67,13 @@ class Rehearsals(Chore):
         results: dict[str, tuple[Finding, ...]],
         clock: Callable[[], float],
         on_news: Callable[[], None],
+        store: StoreConfig | None = None,
     ) -> None:
         super().__init__()
         self._budget = Budget()
         self.kube = kube.rehearse(self._pace)
         self._cache, self._pulls, self._results, self._clock, self._on_news = cache, pulls, results, clock, on_news
-        self._rehearsal = Rehearsal(self.kube, cache, clock)
+        self._rehearsal = Rehearsal(self.kube, cache, clock, store)
         self._pool = ThreadPoolExecutor(_AT_ONCE, "rehearsal")
         self._lock = threading.Lock()
         self._facts: Facts | None = None
