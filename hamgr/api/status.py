@@ -30,6 +30,7 @@ _NAMED = 8
 MOST_OF_A_KIND = 20  # findings with one code that a report lists
 
 SCHEMA = 1
+REFRESH_S = 10
 OLD_S = 25.0
 """A document that was updated longer ago than this is old: its leader writes it anew every ten seconds, or at its next
 look after that. The leader key alone does not tell: etcd gives every lease its whole time again when it starts."""
@@ -357,6 +358,7 @@ class StatusDoc:
     warnings: tuple[str, ...] = ()  # the findings' sentences, for readers who know no findings
     protected: tuple[WorkloadStatus, ...] = ()
     zones: tuple[ZoneStatus, ...] = ()  # empty unless the nodes are in several
+    refresh_s: int = REFRESH_S  # how often the leader rewrites it unchanged; OLD_S grows with that
 
     @property
     def found(self) -> tuple[Finding, ...]:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from hamgr.api.exits import Exit
-from hamgr.api.status import OLD_S, Finding, StatusDoc
+from hamgr.api.status import OLD_S, REFRESH_S, Finding, StatusDoc
 from hamgr.cli.connection import resolve, store_config
 from hamgr.cli.render.colours import coloured, wanted
 from hamgr.cli.render.status import render_oneline, render_status
@@ -103,7 +103,7 @@ def of_age(doc: StatusDoc, now: datetime) -> Iterator[Finding]:
         age_s = (now - datetime.fromisoformat(doc.updated_at.replace("Z", "+00:00"))).total_seconds()
     except (ValueError, TypeError):
         return
-    if age_s > OLD_S:
+    if age_s > OLD_S + doc.refresh_s - REFRESH_S:
         text = (
             f"this status is {age_s:.0f} s old: {doc.leader or 'the leader'} cannot write to the store or hangs (see "
             "`kubectl logs` of its hamgrd pod or, with systemd, `journalctl -u hamgrd` there), or the clocks differ"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from hamgr.api.status import REFRESH_S
+
 
 @dataclass(frozen=True, slots=True)
 class ControllerSettings:
@@ -33,3 +35,5 @@ class ControllerSettings:
     config_map: str = ""
     recheck_s: float = 0.0  # an upper limit for cluster-recheck-interval; 0: none
     power_fence: Mapping[str, str] | None = None  # the parameters of its agent; None: it is off
+    account: str = ""  # hamgrd's ServiceAccount, as NAME/UID
+    status_refresh_s: float = REFRESH_S

@@ -147,6 +147,8 @@ class TimesSection(DaemonSection):
     """A leader that cannot see the API server for this long hands over."""
     witness: Duration = "5s"
     """Grace period before a silent node counts as lost, if its primary still sends to a replica."""
+    status_refresh: WholeSeconds = "10s"
+    """The leader rewrites an unchanged status this often. It counts as old 15 s later."""
     recheck: Duration | None = None
     """Deprecated: set `cluster-recheck-interval` in the cluster file. The shorter of the two applies."""
 

@@ -3,6 +3,7 @@
 {{- if include "hamgr.isLight" . }}
 {{- $own = merge $own (dict "store" "kubernetes" "kubernetes" (dict "namespace" .Release.Namespace)) }}
 {{- $_ := set $own "host-access" false }}
+{{- with .Values.statusRefresh }}{{ $_ := set $own "times" (dict "status-refresh" .) }}{{ end }}
 {{- else }}
 {{- $endpoints := include "hamgr.etcdEndpoints" . | fromYamlArray }}
 {{- $_ := set $own "etcd" (dict "endpoints" $endpoints "ca" "etcd/ca.crt" "cert" "etcd/tls.crt" "key" "etcd/tls.key") }}

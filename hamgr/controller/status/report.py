@@ -13,7 +13,17 @@ import structlog
 
 from hamgr import __version__
 from hamgr.api.names import NOTHING_CONFIGURED
-from hamgr.api.status import CRITICAL, WARNING, Finding, NodeStatus, StatusDoc, TransitionStatus, as_dict, some_of
+from hamgr.api.status import (
+    CRITICAL,
+    REFRESH_S,
+    WARNING,
+    Finding,
+    NodeStatus,
+    StatusDoc,
+    TransitionStatus,
+    as_dict,
+    some_of,
+)
 from hamgr.cib import history
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.memo import Memo
@@ -50,11 +60,11 @@ log = structlog.get_logger(__name__)
 
 STATUS = "status"
 _AT_MOST_EVERY_S = 0.3
-_AGAIN_S = 3.0  # without news; a document that takes long to make waits longer, until the heartbeat at most
+_AGAIN_S = 3.0  # without news; a document that takes long to make waits longer, until its refresh at most
 _SHARE = 0.05  # of a processor at most
 _SHARE_IN_TRANSITION = 0.02  # while many databases fail over, the leader has better things to do
+_SHARE_OF_WRITES = 0.15  # of a slow store's time: a fence's records wait behind each status
 _SHARE_WITHOUT_NEWS = 0.002
-_HEARTBEAT_S = 10.0  # six writes a minute; cib.status says how old a document may be
 _BLINK_S = 1.0  # for which a new leader may not have seen anything yet
 _FENCES_SHOWN = 20
 _BRINGS = ("start", "promote", "migrate_to", "migrate_from")  # tasks after which something serves
@@ -190,12 +200,14 @@ class Reporter:
             return True
         since, took_s = self._clock() - self._at, sum(self._costs_s)
         share = _SHARE if self._transitions.idle else _SHARE_IN_TRANSITION
-        if self._news and since >= max(_AT_MOST_EVERY_S, took_s / share):
+        if self._news and since >= max(
+            _AT_MOST_EVERY_S, took_s / share, self._parts.store_delay_s() / _SHARE_OF_WRITES
+        ):
             return True
-        return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() else 0.0)
+        return since >= max(_AGAIN_S, took_s / _SHARE_WITHOUT_NEWS if self._is_fresh() and since < REFRESH_S else 0.0)
 
     def _is_fresh(self) -> bool:
-        return self._clock() - self._published_at < _HEARTBEAT_S
+        return self._clock() - self._published_at < self._parts.settings.status_refresh_s
 
     def _write(self, document: StatusDoc) -> None:
         """In the status's thread. Raises Deposed."""
@@ -293,6 +305,7 @@ class Reporter:
             quorum=True,
             members=len(self._configured_members()),
             updated_at=time_text(self._now()),
+            refresh_s=round(self._parts.settings.status_refresh_s),
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
             revision=number if type(number := self._applied.get("revision")) is int else 0,

@@ -426,6 +426,8 @@ def test_a_status_that_nobody_writes_any_more_is_critical():
     line, code = render_oneline(doc.with_findings(of_age(doc, datetime(2026, 11, 22, 21, 0, 26, tzinfo=UTC))))
     assert code == 2
     assert line.startswith("CLUSTER CRIT: this status is 26 s old: n1 cannot write to the store or hangs")
+    seldom = replace(doc, refresh_s=60)
+    assert [len([*of_age(seldom, datetime(2026, 11, 22, 21, 1, s, tzinfo=UTC))]) for s in (15, 16)] == [0, 1]
 
 
 def test_an_alarm_of_etcd_is_critical_and_says_the_way_out():
