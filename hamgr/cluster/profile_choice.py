@@ -10,13 +10,15 @@ import json
 from dataclasses import dataclass, field, replace
 
 from hamgr.cluster.config_copy import SECRET_NAME
-from hamgr.kube.errors import Invalid
+from hamgr.kube.errors import Invalid, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import SECRET, Obj, revision_of
 from hamgr.nesting import load_json
 from hamgr.store.config import StoreConfig
 
 ETCD, LIGHT = "etcd", "light"
+ANNOTATION_LIGHT_TOKEN = "hamgr.io/light-token"
+"""On the Lease that names the leader: the token of the last leader of the light profile."""
 _CHOICE, _KEYS = "_profile", "_keys"
 _TIMEOUT_S = 5.0
 
@@ -41,6 +43,14 @@ def name_profile(config: StoreConfig) -> str:
 def fetch_secret(kube: Kube, namespace: str) -> Obj:
     """Raises KubeError."""
     return kube.send_once("GET", SECRET.path(SECRET_NAME, namespace), None, _TIMEOUT_S)
+
+
+def fetch_or_create_secret(kube: Kube, namespace: str) -> Obj:
+    """Raises KubeError."""
+    try:
+        return fetch_secret(kube, namespace)
+    except NotFound:
+        return kube.ensure_secret(SECRET_NAME, namespace)
 
 
 def list_clusters(secret: Obj) -> list[str]:

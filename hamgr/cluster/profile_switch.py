@@ -15,14 +15,24 @@ from dataclasses import replace
 import structlog
 
 from hamgr.cluster.config_copy import read_copy
-from hamgr.cluster.profile_choice import ETCD, LIGHT, Choice, fetch_secret, name_profile, read_choice, write_choice
+from hamgr.cluster.profile_choice import (
+    ANNOTATION_LIGHT_TOKEN,
+    ETCD,
+    LIGHT,
+    Choice,
+    fetch_or_create_secret,
+    name_profile,
+    read_choice,
+    write_choice,
+)
 from hamgr.fencer.history import FENCES, records_of
 from hamgr.fencer.records import Outcome
 from hamgr.kube.errors import Conflict, Forbidden, NotFound
 from hamgr.kube.gateway import Kube
-from hamgr.kube.objects import LEASE, Obj
+from hamgr.kube.objects import ANNOTATION_LEADER, LEASE, Obj, annotations_of
 from hamgr.kubestore.leases import GRACE_S
 from hamgr.kubestore.rows import Row, fit, unpack
+from hamgr.store.config import StoreConfig
 from hamgr.store.errors import OtherProfile, StoreConfigError, StoreError, StoreUnavailable
 from hamgr.store.format import CURRENT_FORMAT, FORMAT, RETIRED_FORMAT
 from hamgr.store.leadership import DEFAULT_TTL_S, DEPOSED, LEADER, WRITES, name_holder
@@ -69,7 +79,7 @@ def claim_store(
         # The marker comes first: it guards the import, which must fail if the record is older than the store.
         marker = store.get(FORMAT)
         try:
-            secret = fetch_secret(kube, namespace)
+            secret = fetch_or_create_secret(kube, namespace)
         except (Forbidden, NotFound):
             if store.config.in_kubernetes:
                 raise
@@ -77,6 +87,23 @@ def claim_store(
         with suppress(Conflict):
             return _Claim(store, kube, namespace, marker, sleep).settle(secret, account)
     raise StoreUnavailable("other daemons are choosing the store")
+
+
+def check_profile(choice: Choice, config: StoreConfig, account: str) -> None:
+    """Raise OtherProfile if the cluster uses the other store."""
+    if choice.profile not in ("", name_profile(config)) and not _is_reinstalled(choice.account, account):
+        raise OtherProfile(_explain(choice, config))
+
+
+def _explain(choice: Choice, config: StoreConfig) -> str:
+    profile = name_profile(config)
+    text = f"cluster {config.cluster} uses the profile {choice.profile}, so this hamgrd of profile {profile}"
+    if choice.keys:
+        return f"{text} stays out. Finish the switch: `helm upgrade` with `--set profile={choice.profile}`"
+    return (
+        f"{text} stays out. Set the chart's value back to profile={choice.profile}, and run `kubectl hamgr "
+        f"switch-profile {profile}` before you change it (docs/light.md)"
+    )
 
 
 class _Claim:
@@ -94,8 +121,7 @@ class _Claim:
         choice = read_choice(secret, self._cluster)
         if not choice.profile and self._profile == LIGHT and not self._marker_revision:
             self._refuse_beside_older_etcd(secret)
-        if choice.profile not in ("", self._profile) and not _is_reinstalled(choice.account, account):
-            raise OtherProfile(self._explain(choice))
+        check_profile(choice, self._store.config, account)
         if (choice.profile, choice.account) != (self._profile, account):
             choice = self._record(choice, account)
         target, switch = self._marker.get("moved_to"), self._marker.get("switch")
@@ -108,7 +134,8 @@ class _Claim:
             self._import(choice)
         elif target:
             keys = _pack_keys(self._store.read(), self._marker.get("members") or [])
-            raise OtherProfile(self._explain(self._write(replace(choice, profile=target, switch=switch, keys=keys))))
+            choice = self._write(replace(choice, profile=target, switch=switch, keys=keys))
+            raise OtherProfile(_explain(choice, self._store.config))
 
     def _record(self, choice: Choice, account: str) -> Choice:
         try:
@@ -123,25 +150,18 @@ class _Claim:
     def _write(self, choice: Choice) -> Choice:
         return write_choice(self._kube, self._namespace, self._cluster, choice)
 
-    def _explain(self, choice: Choice) -> str:
-        text = f"cluster {self._cluster} uses the profile {choice.profile}, so this hamgrd of profile {self._profile}"
-        if choice.keys:
-            return f"{text} stays out. Finish the switch: `helm upgrade` with `--set profile={choice.profile}`"
-        return (
-            f"{text} stays out. Set the chart's value back to profile={choice.profile}, and run `kubectl hamgr "
-            f"switch-profile {self._profile}` before you change it (docs/light.md)"
-        )
-
     def _refuse_beside_older_etcd(self, secret: Obj) -> None:
         """Releases before the light profile record no choice, but their leaders leave a Lease and a cluster file."""
         signs = [f"secret/{secret['metadata']['name']}"] if read_copy(secret, self._cluster) else []
         with suppress(NotFound):
-            self._kube.get(LEASE.path(self._cluster, self._namespace))
+            marks = annotations_of(self._kube.get(LEASE.path(self._cluster, self._namespace)))
+            if marks.get(ANNOTATION_LIGHT_TOKEN, "") == marks.get(ANNOTATION_LEADER):
+                return
             signs.append(f"lease/{self._cluster}")
         if signs:
             raise OtherProfile(
-                f"{self._explain(Choice(ETCD))}. If that install is gone for good, run `kubectl -n {self._namespace} "
-                f"delete {' '.join(signs)}` and `helm upgrade`"
+                f"{_explain(Choice(ETCD), self._store.config)}. If that install is gone for good, run `kubectl -n "
+                f"{self._namespace} delete {' '.join(signs)}`"
             )
 
     def _import(self, choice: Choice) -> None:

@@ -61,8 +61,16 @@ class Background:
         self.kube_events = KubeEvents(self.kube, deps.cache, cluster, leadership.node, claims)
         self._token = 0 if leadership.token is None else leadership.token.revision
         self._status_map = StatusMap(self.kube, settings.namespace, cluster, deps.store, lambda: leadership.last_write)
-        self._lease = LeaderLease(self.kube, settings.namespace, cluster, leadership.node, self._token, deps.now)
-        self.copier = Copier(self.kube, settings.namespace, deps.store)
+        self._lease = LeaderLease(
+            self.kube,
+            settings.namespace,
+            cluster,
+            leadership.node,
+            self._token,
+            deps.now,
+            is_light=deps.store.config.in_kubernetes,
+        )
+        self.copier = Copier(self.kube, settings.namespace, deps.store, settings.account)
         self.attachers = AttacherReplacement(self.kube)
         self.etcd = EtcdWatch(deps.store.config, self.kube, deps.cache)
         self.chores: list[Chore] = [self.copier, self.attachers]

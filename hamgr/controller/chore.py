@@ -1,4 +1,4 @@
-"""Periodic work of a leader that may block, and so runs beside the control loop."""
+"""Periodic work that may block, and so runs beside the control loop."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ log = structlog.get_logger(__name__)
 
 
 class Chore(ABC):
-    """Calls `run_once` in its own thread until the session ends. The status shows `findings` and `notices`."""
+    """Calls `run_once` in its own thread until it is closed. The status shows `findings` and `notices`."""
 
     pause_s = 2.0
 

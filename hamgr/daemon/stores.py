@@ -10,6 +10,7 @@ from pathlib import Path
 
 from hamgr.cluster.profile_switch import claim_store
 from hamgr.daemon.settings import Settings, kube_config, store_config
+from hamgr.daemon.store_keeper import StoreKeeper, create_store
 from hamgr.kube.connection import SERVICE_ACCOUNT
 from hamgr.kube.gateway import Kube
 from hamgr.kubestore.store import KubeStore
@@ -32,12 +33,28 @@ def open_store(settings: Settings, base: Path, on_answer: Callable[[float], None
 
 def prepare_store(store: Store, settings: Settings, base: Path) -> None:
     """To be called before anything is written. Raises StoreError, KubeError."""
+    if not isinstance(store, KubeStore):
+        store.check()
     if settings.kubernetes.enabled:
         with closing(Kube(kube_config(settings, base))) as kube:
             kube.ready(READY_TIMEOUT_S)
-            is_own_token = settings.kubernetes.kubeconfig is None and not os.environ.get("KUBECONFIG")
-            claim_store(store, kube, settings.kubernetes.namespace, read_account() if is_own_token else "")
+            if isinstance(store, KubeStore):
+                create_store(store, kube, find_account(settings))
+            claim_store(store, kube, settings.kubernetes.namespace, find_account(settings))
     stamp_format(store)
+
+
+def keep_store(store: Store, kube: Kube, node: str, undo: list[Callable[[], None]]) -> None:
+    """From now on, restore a light store that is deleted or emptied."""
+    if isinstance(store, KubeStore):
+        keeper = StoreKeeper(store, kube, node)
+        keeper.begin()
+        undo.append(keeper.close)
+
+
+def find_account(settings: Settings) -> str:
+    """`read_account`, unless hamgrd uses a kubeconfig."""
+    return read_account() if settings.kubernetes.kubeconfig is None and not os.environ.get("KUBECONFIG") else ""
 
 
 def read_account(token_file: Path = SERVICE_ACCOUNT) -> str:

@@ -45,7 +45,7 @@ from hamgr.daemon.settings import (
     seconds,
 )
 from hamgr.daemon.sources import Sources
-from hamgr.daemon.stores import open_store, prepare_store
+from hamgr.daemon.stores import find_account, keep_store, open_store, prepare_store
 from hamgr.executor.executor import ExecutorDeps
 from hamgr.executor.registry import Registry
 from hamgr.fencer.deps import FencerDeps, MachineFacts
@@ -132,12 +132,12 @@ def _build(
     measures = _measures(settings)
     store = open_store(settings, base, ignore if measures is None else measures.etcd_answered)
     undo.append(store.close)
-    store.check()
     prepare_store(store, settings, base)
     sight = _open_kubernetes(settings, base, measures, undo) if settings.kubernetes.enabled else None
 
     if sight is not None:
         check_kubernetes(store, sight.kube, settings.node)
+        keep_store(store, sight.kube, settings.node, undo)
         boot_id = boot_id or sight.read_boot_id(settings.node)
 
     server = sight.kube.server if sight and store.config.in_kubernetes else str(store.config.addresses[0])
@@ -412,6 +412,8 @@ def _controller_settings(settings: Settings) -> ControllerSettings:
         witness_s=seconds(times.witness),
         recheck_s=0.0 if times.recheck is None else seconds(times.recheck),
         workers=settings.workers,
+        account=find_account(settings),
+        status_refresh_s=seconds(times.status_refresh),
         namespace=settings.kubernetes.namespace,
         config_map=settings.configuration.from_config_map or "",
         power_fence=settings.power_fence.params if settings.power_fence.enabled else None,

@@ -165,7 +165,7 @@ def after_failure(record: FenceRecord, why: Reason, at: float) -> FenceRecord:
     tried = (*record.tried, Tried(level.level, record.attempt, why.code, why.data))
     record = record.noted(why.code, at, **why.data)
     record = replace(record, tried=tried, phase=Phase.INTENT, proofs=(), ended_boots=())
-    if why.code == "outdated":
+    if why.code in ("outdated", "store-restored"):
         return replace(record, outcome=Outcome.FAILED, ended_at=at)
     if why.code == "node-restarted":
         record = replace(record, boot_id="")  # the next attempt is about the boot that it finds

@@ -64,6 +64,7 @@ _TEXTS = {
         "node {node} has rebooted (boot id {boot_id}) after it was confirmed off, and may run its pods again"
     ),
     "outdated": "node {node} has rebooted or rejoined since this fence began, and now runs pod {pod}, which stays",
+    "store-restored": "hamgr's store was restored from a copy, so this fence ends and the node is judged again",
     "device-broken": "{why} (`hamgr fence test {device}` tests it again)",
     "no-pod": "there is no pod to stop on node {node}, so its termination cannot be confirmed",
     "stop-unproved": "pod {pod} is gone, but its kubelet never reported its containers ended",

@@ -39,6 +39,7 @@ from hamgr.tracing import TRACING
 JSON = "application/json"
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
+APPLY_PATCH = "application/apply-patch+yaml"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 
 _PAGE = 500
@@ -229,6 +230,11 @@ class Kube:
         return self._json(
             "PATCH", path, body, params=params, timeout_s=timeout_s, media=STRATEGIC_PATCH, repeatable=True
         )
+
+    def ensure_secret(self, name: str, namespace: str) -> Obj:
+        """Return the Secret, created empty if it is missing. Unlike a POST, RBAC can limit this to one name."""
+        body = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
+        return self._json("PATCH", SECRET.path(name, namespace), body, media=APPLY_PATCH, repeatable=True)
 
     def delete(
         self,

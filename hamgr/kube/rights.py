@@ -18,6 +18,7 @@ class Right(NamedTuple):
     resource: str
     group: str = ""
     namespace: str = ""
+    name: str = ""  # of one object
 
     def __str__(self) -> str:
         return f"{self.verb} {self.resource}" + (f" in namespace {self.namespace}" if self.namespace else "")

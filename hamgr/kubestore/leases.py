@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from math import floor, inf
+from urllib.parse import urlencode
 
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.objects import LEASE, Obj, annotations_of, name_of, revision_of
@@ -58,12 +59,17 @@ class Leases:
         selector = f"{LABEL_STORE}={self._cluster}"
         self._api.follow(LEASE.collection(self._namespace), self._take_event, label_selector=selector)
 
+    def exist_any(self) -> bool:
+        query = urlencode({"labelSelector": f"{LABEL_STORE}={self._cluster}"})
+        path = f"{LEASE.collection(self._namespace)}?{query}"
+        return bool(self._api.ask("GET", path, None, self._api.make_deadline()).get("items"))
+
     def grant(self, ttl_s: int, deadline: float) -> tuple[int, float]:
         def create() -> tuple[int, float]:
             """Each attempt has a new name, so that a late one cannot bring back a lease that has ended."""
             lease, sent = secrets.randbelow(2**53 - 1) + 1, self._api.clock()
             grace_s = GRACE_S if self._api.measure_delay_s() else 0
-            metadata = {"name": f"{self._prefix}{lease:x}", "labels": {LABEL_STORE: self._cluster}}
+            metadata: Obj = {"name": f"{self._prefix}{lease:x}", "labels": {LABEL_STORE: self._cluster}}
             metadata["annotations"] = {_ANNOTATION_TTL: str(ttl_s)}
             spec = {"leaseDurationSeconds": ttl_s + grace_s, **_make_renewal()}
             body = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
+from functools import partial
 from math import inf
 from types import MappingProxyType
 
@@ -25,6 +26,7 @@ from hamgr.kubestore.leases import GRACE_S, Leases
 from hamgr.kubestore.rows import KEPT, STATE_BYTES, Row, Rows, fit, unpack
 from hamgr.store.config import StoreConfig
 from hamgr.store.errors import LeaseLost, StoreError, StoreFull, StoreUnavailable
+from hamgr.store.format import FORMAT
 from hamgr.store.leadership import LEADER
 from hamgr.store.membership import MEMBERS
 from hamgr.store.store import FULL, Leased, Limits, Store, TxnResult, check_size
@@ -65,6 +67,18 @@ class _Version:
         return Snapshot(prefix, self.revision, MappingProxyType(entries), malformed)
 
 
+@dataclass(frozen=True, slots=True)
+class Loss:
+    """The Secret was deleted or emptied. since: when that was noticed. copy: the last keys that were seen."""
+
+    since: float
+    copy: Rows
+
+
+class _Missing(StoreUnavailable):
+    """The Secret is gone, or no longer holds the store."""
+
+
 class KubeStore(Store):
     """It owns `kube`. Only a daemon's store ends leases: a command may run on a laptop with any clock and network."""
 
@@ -89,6 +103,9 @@ class KubeStore(Store):
         self._lock = threading.Lock()
         self._writing = threading.Lock()  # our own writes would only conflict with each other
         self._latest: _Version | None = None
+        self._highest = 0  # of all revisions that were seen
+        self.loss: Loss | None = None
+        self.on_loss: Callable[[], None] = lambda: None
         self._confirmed_at = clock()
         self._watches: set[_KubeWatch] = set()
         self._abandoned: dict[int, tuple[bool, float]] = {}  # a command's verdict on a daemon's lease, and its time
@@ -206,6 +223,44 @@ class KubeStore(Store):
     def full_key(self, key: str) -> str:
         return f"{key} of Secret {self.config.namespace}/{self._name}"
 
+    def is_blank(self) -> bool:
+        """Whether the Secret is missing, or has never been written. Raises StoreError."""
+        try:
+            return not self._fetch(self._api.make_deadline()).size
+        except _Missing:
+            return True
+
+    def has_leases(self) -> bool:
+        """Whether any process may still be using the store. Raises StoreError."""
+        return self._leases.exist_any()
+
+    def rebuild(self, make_rows: Callable[[Rows | None, int], Rows | None]) -> bool:
+        """Create the Secret if needed and replace all keys, unless somebody writes first. Raises StoreError, KubeError.
+
+        make_rows(found, revision): returns None to leave it alone. found: None if the Secret is blank.
+        """
+        deadline = self._api.make_deadline()
+        try:
+            secret = self._api.ask("GET", self._path, None, deadline)
+        except NotFound:
+            secret = self._kube.ensure_secret(self._name, self.config.namespace)
+        old = self._parse(secret)
+        revision = self._choose_unused_revision(old)
+        if (rows := make_rows(old.rows if old.size else None, revision)) is None:
+            return False
+        rows, packed = fit(revision, rows, rows.keys(), 0)
+        try:
+            self._api.persist(partial(self._replace, old, revision, rows, packed, deadline), deadline)
+        except (Conflict, NotFound):
+            return False
+        self._fetch(self._api.make_deadline())  # only a read accepts another UID
+        return True
+
+    def _choose_unused_revision(self, old: _Version) -> int:
+        """For a new store and for each token. The Secret may have been set back, and no daemon may remember how far it
+        was. No store takes a write each millisecond, so the time of day is ahead of all earlier revisions."""
+        return max(old.revision + 1, self._highest + 1, time.time_ns() // 1_000_000)
+
     def _drop_keys_of(self, leases: Collection[int]) -> None:
         def change(old: Rows, _revision: int) -> Rows:
             return {key: row for key, row in old.items() if not row.lease or row.lease not in leases}
@@ -226,8 +281,8 @@ class KubeStore(Store):
             nonlocal base, is_repeat
             while True:
                 old, is_fresh, base = base or self._fetch(deadline), base is None, None
-                # A new Secret starts at the time of day, so that it repeats no token of one that was deleted.
-                revision = old.revision + 1 if old.size else int(time.time())
+                is_new = not old.size or (LEADER in written and LEADER not in old.rows)
+                revision = self._choose_unused_revision(old) if is_new else old.revision + 1
                 try:
                     rows = change(old.rows, revision)
                     if rows is not None and rows != old.rows:
@@ -274,15 +329,29 @@ class KubeStore(Store):
 
         def get() -> _Version:
             known, sent = self._latest, self.clock()
-            found = self._parse(self._api.attempt("GET", self._path, None, deadline))
+            try:
+                found = self._parse(self._api.attempt("GET", self._path, None, deadline))
+            except NotFound:
+                raise self._note_loss(known, "is missing") from None
+            if self._is_in_use(known) and FORMAT not in found.rows:
+                raise self._note_loss(known, "was emptied")
+            self.loss = None
             self._take(found, known, sent)
             return found
 
-        try:
-            return self._api.persist(get, deadline)
-        except NotFound:
-            text = f"Secret {self.config.namespace}/{self._name} is missing: `helm upgrade` creates it, empty"
-            raise StoreUnavailable(text) from None
+        return self._api.persist(get, deadline)
+
+    def _is_in_use(self, version: _Version | None) -> bool:
+        """Whether this daemon must keep that version if the Secret loses it. Daemons begin by writing the format."""
+        return self._is_daemon and version is not None and FORMAT in version.rows
+
+    def _note_loss(self, known: _Version | None, what: str) -> _Missing:
+        with self._lock:
+            if known is not None and known is self._latest and self._is_in_use(known):
+                before, self.loss = self.loss, Loss(self.loss.since if self.loss else self.clock(), known.rows)
+                if before is None:
+                    self.on_loss()
+        return _Missing(f"Secret {self.config.namespace}/{self._name} {what}: a running hamgrd restores it")
 
     def _parse(self, secret: Obj) -> _Version:
         uid, version, known = uid_of(secret), revision_of(secret), self._latest
@@ -299,6 +368,7 @@ class KubeStore(Store):
         """Pass on what is newer. known: the latest version before a linearizable read, which finds no older one."""
         with self._lock:
             self._confirmed_at = max(self._confirmed_at, confirmed_at)
+            self._highest = max(self._highest, new.revision)
             latest = self._latest
             is_current = known is not None and known is latest
             is_reset = latest is not None and is_current and (new.uid != latest.uid or new.revision < latest.revision)
@@ -338,9 +408,12 @@ class KubeStore(Store):
             threading.Thread(target=self._tend, name="store upkeep", daemon=True).start()
 
     def _take_event(self, change: str, secret: Obj) -> None:
-        with suppress(StoreUnavailable):  # the next read reports the damage
-            if change != "DELETED":
-                self._take(self._parse(secret))
+        with suppress(StoreError):  # the next read reports the damage
+            new = self._parse(secret)
+            if change != "DELETED" and (FORMAT in new.rows or not self._is_in_use(self._latest)):
+                self._take(new)
+            else:
+                self._fetch(self._api.make_deadline())  # notices a loss before a rollout ends this daemon
 
     def _tend(self) -> None:
         """Read for the watches if nothing else does. In a daemon, also end leases and then remove their keys."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import threading
+from collections.abc import Iterable
 
 from hamgr.store.leadership import Leadership
 from hamgr.store.retention import choose_evictions
@@ -79,6 +80,11 @@ def read_events(store: Store) -> list[tuple[int, Json]]:
     entries = store.read(EVENTS).entries
     numbered = [(number, entry.value) for key, entry in entries.items() if (number := _number(key))]
     return sorted(numbered, key=lambda item: item[0])
+
+
+def name_next_event(keys: Iterable[str]) -> str:
+    """Return the key that follows the events among these keys."""
+    return _key(max((_number(key) for key in keys if key.startswith(EVENTS)), default=0) + 1)
 
 
 def _number(key: str) -> int:

@@ -121,8 +121,9 @@ def test_nothing_that_is_needed_is_forbidden_and_nothing_that_is_granted_is_unus
     scales = {Right("default", "apps", f"{plural}/scale", "patch") for plural in ("deployments", "statefulsets")}
     for_sets = {*scales, Right("default", "", "services", "patch")}  # test_set_guard.py uses them
     for_protected = Right("default", "networking.k8s.io", "networkpolicies", "list")
+    for_lost_backup = Right("hamgr-system", "", "secrets", "create")  # real/test_light_store.py uses it
     unused = granted() - set().union(*map(used, asked))
-    assert unused <= {*for_refusals, *for_sets, for_protected, for_nodes_without_hamgrd}
+    assert unused <= {*for_refusals, *for_sets, for_protected, for_lost_backup, for_nodes_without_hamgrd}
 
 
 def assert_that_kubernetes_was_told(live) -> None:

@@ -48,6 +48,7 @@ namespace `default` is repeated for each of `namespaces`. Arguments: the root co
 {{- range $document := regexSplit "(?m)^---$" $text -1 }}
 {{- if or (contains "kind: Namespace" $document) (contains "\nkind: ConfigMap" $document) }}
 {{- else if and $isRoleReplaced (contains "\nkind: Role\n" $document) (contains "namespace: EACH" $document) }}
+{{- else if and (contains "\nkind: Secret\n" $document) (include "hamgr.omitsSecrets" $root) }}
 {{- else if contains "namespace: EACH" $document }}
 {{- range $namespace := uniq $root.Values.namespaces }}
 {{- /* hamgr's own namespace has a Role and a RoleBinding named hamgrd already. */}}

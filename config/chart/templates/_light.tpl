@@ -5,6 +5,12 @@
 {{- if eq $profile "light" }}true{{ end }}
 {{- end }}
 
+{{/* "true" where Helm reaches the cluster. hamgrd then creates its own Secrets, so that no forced upgrade replaces them.
+Under `helm template` they stay in the manifest, because Argo CD would prune those of an earlier release. */}}
+{{- define "hamgr.omitsSecrets" -}}
+{{- if lookup "v1" "Namespace" "" "kube-system" }}true{{ end }}
+{{- end }}
+
 {{- define "hamgr.runsEtcd" -}}
 {{- if and .Values.etcd.members (not (include "hamgr.isLight" .)) }}true{{ end }}
 {{- end }}

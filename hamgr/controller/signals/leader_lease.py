@@ -1,6 +1,6 @@
 """A Lease object that names the leader, so that `kubectl get leases` shows who leads.
 
-It is information only: who leads is decided by etcd, and nobody of hamgr's ever reads this object.
+It is information only: the store decides who leads.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from typing import Any
 
 import structlog
 
+from hamgr.cluster.profile_choice import ANNOTATION_LIGHT_TOKEN
 from hamgr.kube.errors import Barred, KubeError, NotFound
 from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import ANNOTATION_LEADER, LABEL_CLUSTER, LEASE
@@ -28,7 +29,15 @@ class LeaderLease:
     """Keeps the Lease for as long as a session lasts, in a thread of its own."""
 
     def __init__(
-        self, kube: Kube | None, namespace: str, cluster: str, node: str, token: int, now: Callable[[], float]
+        self,
+        kube: Kube | None,
+        namespace: str,
+        cluster: str,
+        node: str,
+        token: int,
+        now: Callable[[], float],
+        *,
+        is_light: bool = False,
     ) -> None:
         """kube: None: there is no Kubernetes. token: the leadership's. now: seconds since the epoch."""
         self._kube = kube
@@ -36,7 +45,7 @@ class LeaderLease:
         self._now = now
         self._about = {
             "labels": {LABEL_CLUSTER: cluster},
-            "annotations": {ANNOTATION_LEADER: str(token)},
+            "annotations": {ANNOTATION_LEADER: str(token)} | ({ANNOTATION_LIGHT_TOKEN: str(token)} if is_light else {}),
         }
         self._holder = {"holderIdentity": node, "leaseDurationSeconds": _LASTS_S, "acquireTime": self._time()}
         self._closed = threading.Event()

@@ -9,6 +9,7 @@ import pytest
 import yaml
 from fixtures.light_store import light_stores
 from fixtures.proxy import Proxy
+from fixtures.slow_api import SlowApi, Trouble
 from fixtures.waiting import wait_until
 
 from hamgr.cli import kubectl
@@ -110,6 +111,29 @@ def test_an_outage_of_the_api_server_ends_no_membership_and_a_crash_does(light, 
         daemons.pop(store.get("leader").value["node"]).kill()
         wait_until(lambda: (leader := store.get("leader")) and leader.value["node"] in daemons)
         wait_until(lambda: members_of(store.read("members/")).keys() == daemons.keys())
+
+
+@pytest.mark.realtime
+def test_a_dead_leader_is_replaced_at_one_second_a_request(light, start, tmp_path):
+    store, kubeconfig = light.open(is_daemon=False), tmp_path / "relayed"
+    with closing(SlowApi(light.kube.server)) as relay:
+        kubeconfig.write_text(light.kubeconfig.read_text().replace(light.kube.server, f"http://{relay.address}"))
+        lease, _ = store.grant(5)
+        store.transact(puts={"leader": Leased({"node": "n2", "id": "dead", "lease": lease}, lease)})
+        daemon = start(**LIGHT, kubernetes={"kubeconfig": str(kubeconfig)})
+        wait_until(lambda: store.keep_alive(lease) and store.get("hosts/n1"), 60, daemon.log.read_text)
+        relay.trouble = Trouble(delay_s=1.0)
+        await_leader(store, daemon)
+
+
+def test_a_running_daemon_restores_its_deleted_store_and_leads_again(light, start):
+    store = light.open(is_daemon=False)
+    await_leader(store, daemon := start(**LIGHT))
+    before = store.read()
+    light.kube.delete(light.path, uid=light.kube.get(light.path)["metadata"]["uid"], grace=0)
+    wait_until(lambda: not store.is_blank(), 60, daemon.log.read_text)
+    wait_until(lambda: store.get("status").value["token"] > before.revision, 60, daemon.log.read_text)
+    assert store.get("members/n1") == before.entries["members/n1"]
 
 
 @pytest.mark.extended

@@ -146,6 +146,15 @@ def test_throttled_calls_are_repeated_after_the_time_asked_for(
     assert len(server.requests) == 3
 
 
+def test_a_request_is_not_repeated_before_a_long_retry_after(
+    scripted: Callable[..., Any], open_kube: Callable[..., Kube]
+) -> None:
+    server = scripted(lambda *_: (429, {"Retry-After": "30"}, b"busy"))
+    with pytest.raises(Unavailable) as refusal:
+        open_kube(server.url).get(f"{PODS}/a")
+    assert (len(server.requests), refusal.value.retry_after) == (1, 30)
+
+
 def test_nothing_is_repeated_beyond_a_deadline(scripted: Callable[..., Any], open_kube: Callable[..., Kube]) -> None:
     """Three slow refusals took a monitor's whole time, which counted as a failure of the database."""
     server = scripted(lambda *_: (503, {"Retry-After": "2"}, b"upstream down"))
