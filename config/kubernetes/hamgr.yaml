@@ -465,7 +465,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [hamgr-cluster-files]
-    verbs: [get, patch]
+    verbs: [get, create, patch]
 ---
 # The leader keeps a copy of the cluster file here, for `hamgr config restore`. It outlives `helm uninstall`.
 apiVersion: v1

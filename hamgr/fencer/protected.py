@@ -62,8 +62,9 @@ def explain_hold(workload: Protected, node: str, is_node_ready: bool, *, may_kee
     return reason("until-not-ready", why=workload.wait, node=node) if workload.wait and is_node_ready else None
 
 
-def find_arrivals(record: FenceRecord, on_node: list[Obj]) -> tuple[ArrivalSeen, ...]:
+def see_arrivals(kube: Kube, record: FenceRecord, on_node: list[Obj] | None = None) -> tuple[ArrivalSeen, ...]:
     """Return the pods on the node that use a fenced workload's claims and are not in the record yet."""
+    on_node = _list_neighbors(kube, record.target.node, record.protected) if on_node is None else on_node
     known = {pod.uid for pod in record.pods}
     return tuple(
         ArrivalSeen(_make_ref(pod, workload), _is_foreign(pod, workload))

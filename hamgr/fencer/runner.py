@@ -212,9 +212,8 @@ class Run:
             ids = pool.submit(_read_needed_ids, kube, record, seen) if phase is Phase.DELETE else None
             if phase in (Phase.DELETE, Phase.DETACH) and record.protected:
                 on_node = observe.list_pods_on_node(kube, record)
-                seen = replace(
-                    seen, pods=self._look_at_pods(record, on_node), arrivals=protected.find_arrivals(record, on_node)
-                )
+                arrivals = protected.see_arrivals(kube, record, on_node)
+                seen = replace(seen, pods=self._look_at_pods(record, on_node), arrivals=arrivals)
             elif phase in _LOOKS_AT_PODS:
                 seen = replace(seen, pods=self._look_at_pods(record))
             if phase is Phase.DETACH:

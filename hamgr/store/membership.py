@@ -169,6 +169,7 @@ class Membership:
         self._key = MEMBERS + info.node
         self._lease = 0
         self._sent = float("-inf")
+        self._grace_s = 0.0
         self._stop = threading.Event()
         self._thread: threading.Thread | None = None
 
@@ -184,7 +185,7 @@ class Membership:
 
     def renewed_until(self) -> float:
         """Monotonic time before which nobody can have seen our lease expire; -inf when we are no member."""
-        return self._sent + self._info.ttl_s + self._store.grace_s(self._lease)
+        return self._sent + self._info.ttl_s + self._grace_s
 
     def join(self, wait_s: float | None = None) -> None:
         """Become a member; waits up to `wait_s` (default: the TTL and a little) for the lease of a crashed predecessor.
@@ -300,7 +301,7 @@ class Membership:
         sent, mine = self._store.renew_and_get(self._lease, self._key, budget_s)
         if mine is None or mine.lease != self._lease:
             raise LeaseLost(f"the entry of {self._info.node} was deleted or taken over by another hamgrd")
-        self._sent = sent
+        self._grace_s, self._sent = self._store.grace_s(self._lease), sent
 
     def _drop(self, lease: int) -> None:
         try:
