@@ -12,6 +12,7 @@ from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
 from fixtures.real_cluster import SYSTEM
 from hamgr_sandbox.plain_workloads import KV_SERVER, PORT, make_deployment
 
+from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
@@ -123,6 +124,11 @@ def test_a_cvm_and_a_native_node_are_stopped_and_started_only_if_their_detach_ha
 def test_the_other_profile_stops_a_machine_for_a_hung_detach_and_on_an_operators_order(site):
     cluster, cloud = site
     check_hung_detach(cluster, cloud)
-    node, _ = measure_outage(cluster, lambda node: print(cluster.run_plugin("fence", node, "--level=node", "--yes")))
+
+    def order(node):
+        pod = next(each for each in cluster.ready_pods() if node_of(each) != node and "etcd" not in name_of(each))
+        print(cluster.kubectl("exec", SYSTEM, name_of(pod), "--", "hamgr", "fence", node, "--level=node", "--yes"))
+
+    node, _ = measure_outage(cluster, order)
     cluster.await_whole(2)
     assert cloud.switched[2:] == [("stop", node), ("start", node)]
