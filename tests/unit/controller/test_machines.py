@@ -58,7 +58,9 @@ def watch(starts=None, **changes):
     return WatchedMachines(parts, cache, starts or MachineStarts())
 
 
-@pytest.mark.parametrize("seen", [{}, {"beat_s": None}, {"deleted": True, "lease_s": None}, {"attachers": ("n1", "n2")}])
+@pytest.mark.parametrize(
+    "seen", [{}, {"beat_s": None}, {"deleted": True, "lease_s": None}, {"attachers": ("n1", "n2")}]
+)
 def test_the_machine_of_a_silent_node_may_be_stopped(seen):
     machines = watch(**seen)
     assert (machines.find_machine("n1"), machines.explain_hold(replace(BEGUN, phase=Phase.DETACH))) == (MACHINE, "")
