@@ -56,6 +56,7 @@ NODE_LEASES = "kube-node-lease"
 WATCHED: tuple[Kind, ...] = (POD, NODE, PV, PVC, VOLUME_ATTACHMENT, SERVICE, ENDPOINT_SLICE, LEASE)
 
 _PROBE_S = 1.0
+_FADE = 0.9
 _WINDOW_S = 30
 _RELIST_S = 1800.0  # up to twice that, by chance: all daemons start together, and a list can have 100 MB
 _LONGEST_BACKOFF_S = 2.0
@@ -306,20 +307,22 @@ class Cache:
 
     def _probe(self) -> None:
         """Ask the server for a sign of life; its answer vouches for every stream that was open when we asked."""
-        pause_s, waited_s = self._probe_s, 0.0
+        pause_s, slowest_s = self._probe_s, 0.0
         while not self._stopping.wait(pause_s):
             asked_at = self._clock()
             spared_s = self._probe_s if self.sparing else 0.0
             streaming = [reflector for reflector in self._reflectors.values() if reflector.streaming]
             try:
-                self._kube.ready(timeout_s=max(self._probe_s, 1.0, min(waited_s, _BREAK_S / 2)) * 2)
+                self._kube.ready(timeout_s=max(self._probe_s, 1.0, slowest_s) * 2)
             except KubeError as error:
                 log.debug("api_server_probe_failed", reason=error.reason, message=error.message)
                 pause_s = 0.0 if pause_s > self._probe_s else self._probe_s  # what was spared is made up for
                 pause_s = max(pause_s, min(error.retry_after or 0.0, _LONGEST_THROTTLE_S))
                 continue
             finally:
-                waited_s = self._clock() - asked_at  # a slow server gets more time for the next probe
+                waited_s = self._clock() - asked_at
+                # A server that was slow gets more time for the next few probes.
+                slowest_s = min(max(waited_s, slowest_s * _FADE), _BREAK_S / 2)
             pause_s = max(0.0, self._probe_s + spared_s - max(0.0, waited_s - self._probe_s))
             for reflector in streaming:
                 reflector.vouch(asked_at)

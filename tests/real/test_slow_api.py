@@ -3,16 +3,18 @@
 The tests share one cluster. PYTEST_ARGS=-s prints the figures.
 """
 
+import base64
 import time
 
 import pytest
 from fixtures.protected_cluster import KeyValueClients, ProtectedCluster
-from fixtures.real_cluster import SYSTEM
 from fixtures.slow_api import Trouble, relaying_pods
 from hamgr_sandbox.plain_workloads import make_deployment
 
-from hamgr.kube.objects import uid_of
+from hamgr.kube.objects import SECRET, uid_of
 from hamgr.kube.pods import node_of
+from hamgr.kubestore.rows import unpack
+from hamgr.kubestore.store import FIELD, name_secret
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -80,10 +82,14 @@ def test_a_crash_fails_over_and_loses_no_write_while_the_api_server_struggles(cl
     crash_host(cluster, clients, name, TROUBLES[name])
 
 
-def test_slowness_alone_ends_no_lease_and_fences_nothing(cluster):
+def test_slowness_alone_ends_no_membership_and_fences_nothing(cluster):
+    """With all three troubles at once, the leader may change."""
+
     def identify():
-        leases = cluster.kubectl("get", SYSTEM, "leases", "--output=name")
-        return leases, uid_of(cluster.find_user("data-shop")), len(cluster.status().fencing)
+        secret = cluster.request("get", SECRET.path(name_secret("sandbox"), "hamgr-system"))
+        rows = unpack(base64.b64decode(secret["data"][FIELD]))[1]
+        leases = {key: row.lease for key, row in rows.items() if key.startswith(("members/", "fences/"))}
+        return leases, uid_of(cluster.find_user("data-shop"))
 
     before = identify()
     cluster.relay.trouble = Trouble(delay_s=1.0, stall_s=2.0, refused=0.2)
