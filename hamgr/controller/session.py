@@ -70,7 +70,7 @@ from hamgr.kube.services import SERVICE_NAME
 from hamgr.kube.volumes import attached_pv
 from hamgr.planner.node_set import list_watched_only
 from hamgr.store.errors import StoreError
-from hamgr.store.leadership import Leadership
+from hamgr.store.leadership import DEPOSED, Leadership
 from hamgr.store.membership import GOODBYES, HOSTS, MEMBERS, PROMISES
 from hamgr.store.requests import REQUESTS, RequestQueue
 from hamgr.store.revisions import CONFIG
@@ -116,7 +116,7 @@ class LeaderSession:
         """
         store, post = deps.store, loop.post
         self.resets = store.resets  # of the store, when all was read
-        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE, TEMPLATES)
+        read = (MEMBERS, GOODBYES, PROMISES, HOSTS, CONFIG, REQUESTS, STATE, TEMPLATES, DEPOSED)
         self._past = Past({prefix: store.read(prefix) for prefix in read}, records, past_fences)
         leadership.keep()  # in a large cluster each step of the way in takes its time
         self._deps = deps
@@ -206,7 +206,8 @@ class LeaderSession:
     def begin(self) -> None:
         """Take over what is configured and was asked for, then watch what others write. Raises StoreError."""
         node, snapshots = self._leadership.node, self._past.snapshots
-        how = " after a silent leader was deposed" if self._leadership.overlaps_predecessor() else ""
+        deposed = snapshots[DEPOSED].value(DEPOSED)  # a restored store has that key too, without a node
+        how = " after a silent leader was deposed" if isinstance(deposed, dict) and deposed.get("node") else ""
         self._parts.recorder.emit("leader", f"{node} leads{how}", node=node)
         self._tell_unusable_keys()
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)

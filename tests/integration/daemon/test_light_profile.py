@@ -134,6 +134,7 @@ def test_a_running_daemon_restores_its_deleted_store_and_leads_again(light, star
     wait_until(lambda: not store.is_blank(), 60, daemon.log.read_text)
     wait_until(lambda: store.get("status").value["token"] > before.revision, 60, daemon.log.read_text)
     assert store.get("members/n1") == before.entries["members/n1"]
+    assert "silent leader" not in daemon.log.read_text()
 
 
 @pytest.mark.extended
