@@ -17,7 +17,15 @@ from fixtures.failover_audits import DELETE
 from fixtures.postgres import make_start_script
 from fixtures.protected_campaign.cluster import CampaignCluster
 from fixtures.protected_campaign.evidence import Evidence
-from fixtures.sick_nodes import Database, breaking_mounts, cutting_pod_network, hanging_disks, hanging_runtime, shunning
+from fixtures.sick_nodes import (
+    Database,
+    breaking_mounts,
+    cutting_pod_network,
+    hanging_disks,
+    hanging_runtime,
+    lift_bars,
+    shunning,
+)
 
 from hamgr.api.incident import seconds
 from hamgr.kube.objects import NETWORK_POLICY, uid_of
@@ -150,6 +158,7 @@ def test_a_failover_leaves_a_spare_that_cannot_mount(cluster):
             await_recovery(cluster, [db], twin)
             assert [each.node for each in cluster.status().found if each.code == "node-sick"] == [bad]
         assert len(list_deleted(db)) == 2
+        lift_bars(cluster)
         cluster.await_whole(1)
 
 

@@ -38,6 +38,8 @@ class Failover:
     node: str = ""  # where it is down now
     old_pod: tuple[str, str] = ("", "")  # the name and UID of the pod that served, if it began as observed
     served: tuple[float, int] | None = None  # from an earlier leader: that pod's longest run, and restarts before it
+    is_inherited: bool = False  # from an earlier leader, until its first round
+    unserving: frozenset[str] = frozenset()  # the UIDs of its Ready pods that do not end the outage
     stage: object = ()  # of `Symptoms.unchanged_s`
     stage_since: float = 0.0  # monotonic
 

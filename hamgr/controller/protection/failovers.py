@@ -26,7 +26,7 @@ from hamgr.controller.protection.steps import Fence, Phase, choose_step
 from hamgr.controller.protection.symptoms import Cause
 from hamgr.controller.protection.view import FailoverView, ObservedOutage
 from hamgr.fencer.records import FenceRecord, Protected
-from hamgr.kube.objects import Obj, namespace_of, uid_of
+from hamgr.kube.objects import Obj, is_terminating, namespace_of, uid_of
 from hamgr.kube.pods import has_run, node_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.replacement import report_contest
@@ -156,10 +156,12 @@ class Failovers:
             self._end(failover)
             return []
         facts = gather_facts(self._catalog.cache, failover, workload, taking, self._leader.fences.config.drivers)
-        subject = facts.pod or workload.obj
         live = None if placement else self._moves.find_placement(failover, workload)
         symptoms = self._moves.gather_symptoms(failover, workload, live, holders.records) if live else None
         patient = symptoms.pod if symptoms else None
+        if patient and has_run(patient) and not is_terminating(patient):  # and not a second pod that waits for its disk
+            facts = replace(facts, pod=patient)
+        subject = facts.pod or workload.obj
         facts = replace(
             facts,
             holder=holders.describe(failover, placement) if placement else None,
@@ -216,7 +218,7 @@ class Failovers:
             last=dict(self._journal.last),
             contests=tuple(filter(None, map(_report_contest, self._list_open()))),
             observed={name: [observe(each) for each in own if each.is_observed] for name, own in down.items()},
-            failed_pods=frozenset(self._watch.failed_pods),
+            failed_pods=frozenset(self._watch.failed_pods).union(*(each.unserving for each in self._list_open())),
             doubts=tuple(each for each in self._watch.findings if not down.get(each.resource)),
         )
 

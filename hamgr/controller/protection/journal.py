@@ -104,7 +104,7 @@ class Journal:
 
 def _read(event: Event, source: str, known: Failover | None) -> Failover:
     at = seconds(event.at)
-    failover = known or Failover(event.resource, source, set(), at, is_down=True)
+    failover = known or Failover(event.resource, source, set(), at, is_down=True, is_inherited=True)
     failover.claims = set(map(str, event.data["claims"]))
     failover.is_observed = bool(event.data.get("observed"))
     failover.is_planned = failover.is_observed and not event.data.get("unasked") and (not known or known.is_planned)

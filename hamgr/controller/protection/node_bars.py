@@ -15,7 +15,7 @@ from hamgr.controller.parts import Parts
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.symptoms import Cause
 from hamgr.fencer.reasons import SICK_NODE
-from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.fencer.records import FenceRecord, Phase
 from hamgr.kube import sick_taint
 from hamgr.kube.errors import Conflict, NotFound
 from hamgr.kube.gateway import Kube
@@ -59,7 +59,7 @@ class NodeBars(Chore):
 
     def note_fence(self, record: FenceRecord) -> None:
         is_failed_start = record.reason.code == SICK_NODE and record.reason.data.get("cause") == Cause.FAILED_START
-        if is_failed_start and record.outcome is Outcome.PENDING:
+        if is_failed_start and record.phase is Phase.INTENT:
             self._failed_starts.add(record.target.node)
             self.wake()
 

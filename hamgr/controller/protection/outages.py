@@ -16,8 +16,10 @@ from hamgr.controller.protection.service_watch import Interruption, ServiceWatch
 from hamgr.controller.protection.steps import Owner
 from hamgr.controller.protection.view import is_serving
 from hamgr.fencer.records import FenceRecord, Outcome
+from hamgr.kube.nodes import condition
 from hamgr.kube.objects import NODE, POD, Obj, name_of, namespace_of, uid_of
-from hamgr.kube.pods import ended_cleanly, node_of
+from hamgr.kube.pod_events import parse_time
+from hamgr.kube.pods import ended_cleanly, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
@@ -56,12 +58,12 @@ class Outages:
         fenced, pods = list_fenced_pods(taking), workload.pods if workload else ()
         if failover.is_down:  # though its node is back, a running fence may still delete the pod
             fenced |= {uid_of(pod) for pod in pods if any(_may_delete(each, failover, pod) for each in holders.records)}
-        if failover.served is not None:
-            for pod in (pod for pod in pods if uid_of(pod) == failover.old_pod[1]):
-                self._watch.inherit(failover.workload, pod, *failover.served)
-            failover.served = None
-        ready = (pod for pod in pods if uid_of(pod) not in fenced and is_serving(pod, holders.dead_nodes))
-        serving = filter(self._watch.is_back, ready) if failover.is_down else ready
+        if failover.is_inherited:
+            self._inherit(failover, pods)
+        ready = [pod for pod in pods if uid_of(pod) not in fenced and is_serving(pod, holders.dead_nodes)]
+        own_pods = (pod for pod in ready if failover.is_down and not failover.claims.isdisjoint(claims_of(pod)))
+        failover.unserving = frozenset(uid_of(pod) for pod in own_pods if not self._watch.is_back(pod))
+        serving = (pod for pod in ready if uid_of(pod) not in failover.unserving)
         users = {claim: pod for pod in serving for claim in claims_of(pod)}
         was_down, failover.is_down = failover.is_down, not wanted <= users.keys()
         if workload is not None and failover.is_down and not was_down:
@@ -76,6 +78,14 @@ class Outages:
             is_proved = any(each.proofs or _has_released(each, wanted) for each in own)
             is_proved = is_proved or self._has_old_pod_ended(failover, namespace_of(pod))
             self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, probed=is_probed(pod))
+
+    def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
+        failover.is_inherited = False
+        for pod in (pod for pod in pods if uid_of(pod) == failover.old_pod[1]):
+            if failover.served is not None:
+                self._watch.inherit(failover.workload, pod, *failover.served)
+            if is_ready(pod) and parse_time(condition(pod, "Ready").get("lastTransitionTime")) < failover.began:
+                self._watch.distrust(pod)
 
     def _list_wanted_claims(self, failover: Failover, workload: Workload) -> set[str]:
         """A claim has no replica count, and after a fence its operator may take a while to create the next pod."""

@@ -13,11 +13,10 @@ from dataclasses import dataclass
 from math import inf
 
 from hamgr.api.status import Finding, some_of
-from hamgr.cluster.membership import MembershipState
 from hamgr.cluster.memo import Memo
 from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
-from hamgr.controller.protection.pod_networks import Dial, PodNetworks, has_address
+from hamgr.controller.protection.pod_networks import Dial, has_address, is_lost
 from hamgr.controller.protection.sightings import Reached, Sightings, Unanswered, name_run, name_server
 from hamgr.kube.affinity import matches_selector
 from hamgr.kube.at_once import AT_ONCE, at_once
@@ -28,7 +27,7 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NETWORK_POLICY, NODE, SERVICE, Obj, fingerprint, labels_of, name_of, namespace_of, uid_of
 from hamgr.kube.pod_ports import CLOSED_PORT, dial_pod
 from hamgr.kube.pods import address_of, is_ready, node_of
-from hamgr.kube.sick_taint import POD_NETWORK, explain_bad_condition, find_sick_taint
+from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import find_port
 from hamgr.protection.workloads import Workload
@@ -80,14 +79,13 @@ class PodDials(Chore):
         super().__init__()
         self._parts, self._kube, self._catalog, self._record = parts, kube, catalog, record
         self._sightings, self._dial = sightings, dial
-        self._networks = PodNetworks(parts, kube, dial)
         self._stored: dict[str, Reached] | None = None
         self._reached: dict[str, Reached] = {}
         self._followed: list[Workload] = []
         self._targets: dict[str, _Target] = {}  # by pod UID
         self._to_knock: deque[str] = deque()
         self._policies: dict[str, tuple[float, list[Obj] | None]] = {}  # by namespace; None: they may not be read
-        self._nodes = Memo[tuple[set[str], set[str], set[str]]]()
+        self._ailing = Memo[set[str]]()
 
     def run_once(self) -> None:
         self.pause_s = _IDLE_S
@@ -97,17 +95,14 @@ class PodDials(Chore):
             self._stored = self._load()
             self._reached = dict(self._stored)
         self._follow_pods()
-        sound, ailing, barred = self._nodes.of((self._catalog.cache.changes(NODE),), self._sort_nodes)
-        unheard = self._parts.observations.list_unheard()
-        cut_off = {node for node, works in self._sightings.pod_networks.items() if not works}
+        suspected = {node for node, works in self._sightings.pod_networks.items() if not works}
+        suspected |= self._parts.observations.list_unheard()
+        suspected |= self._ailing.of((self._catalog.cache.changes(NODE),), self._list_ailing_nodes)
         try:
-            self._connect(ailing | barred | unheard | cut_off)
+            self._connect(suspected)
         finally:
             self._publish()
-        failing = [each for each in self._targets.values() if each.failure and not each.failure.excuse]
-        silent = {node_of(each.pod) for each in failing if each.failure and not each.failure.is_refused}
-        self._test_networks(silent | barred | unheard, sound)
-        if self._knock() or failing or unheard.difference(self._sightings.pod_networks):
+        if self._knock() or self._sightings.unanswered:
             self.pause_s = _BUSY_S
         if self._reached != self._stored:
             self._record.update(lambda _: {name: list(each) for name, each in self._reached.items()})
@@ -122,14 +117,9 @@ class PodDials(Chore):
                         reached[name] = Reached(port, run, policies)
         return reached
 
-    def _sort_nodes(self) -> tuple[set[str], set[str], set[str]]:
-        """Return the Ready nodes, those that report a fault, and those that are barred for their pod network."""
-        nodes = {name_of(node): node for node in self._catalog.cache.list(NODE)}
-        return (
-            {name for name, node in nodes.items() if ready(node)},
-            {name for name, node in nodes.items() if ready(node) is False or explain_bad_condition(node)},
-            {name for name, node in nodes.items() if find_sick_taint(node).get("value") == POD_NETWORK},
-        )
+    def _list_ailing_nodes(self) -> set[str]:
+        nodes = self._catalog.cache.list(NODE)
+        return {name_of(node) for node in nodes if ready(node) is False or explain_bad_condition(node)}
 
     def _follow_pods(self) -> None:
         if (workloads := self._catalog.list_workloads()) is self._followed:
@@ -154,9 +144,7 @@ class PodDials(Chore):
 
     def _is_worth_asking(self, target: _Target) -> bool:
         """The kubelet already reports an unready pod, and a lost node would only cost a timeout."""
-        node, parts = node_of(target.pod), self._parts
-        is_lost = parts.cluster_state.membership(node) in (MembershipState.LOST, MembershipState.FENCED)
-        return is_ready(target.pod) and (not is_lost or parts.observations.is_only_sick(node))
+        return is_ready(target.pod) and not is_lost(self._parts, node_of(target.pod))
 
     def _knock(self) -> bool:
         """Ask the next pods at a closed port. Return whether one has fallen silent."""
@@ -178,10 +166,10 @@ class PodDials(Chore):
         return False
 
     def _connect(self, suspected_nodes: Collection[str]) -> None:
-        now, probe_events = self._parts.now(), self._sightings.probe_events
+        now, probe_events, inherited = self._parts.now(), self._sightings.probe_events, self._sightings.inherited
 
         def is_due(uid: str, target: _Target) -> bool:
-            if now >= target.due_at:
+            if now >= target.due_at or target.dialed_at < inherited.get(uid, -inf):
                 return True
             has_failed_probe = any(each.last_at > target.dialed_at for each in probe_events.get(uid, ()))
             is_suspected = has_failed_probe or (bool(suspected_nodes) and node_of(target.pod) in suspected_nodes)
@@ -229,7 +217,7 @@ class PodDials(Chore):
             self._reached.pop(name, None)
         if name in self._reached:
             answered_at = target.answered_at if since - target.answered_at < _SHORTLY_S else None
-            target.failure = Unanswered(port, since, heard is Heard.REFUSAL, answered_at, excuse)
+            target.failure = Unanswered(port, since, heard is Heard.REFUSAL, answered_at, excuse, node_of(target.pod))
             target.due_at = began + min((began - since) * _RETRY_SHARE, _LONGEST_RETRY_S)
         else:
             share = _RETRY_SHARE if heard is Heard.REFUSAL else 1.0  # a refusal costs no time
@@ -246,15 +234,6 @@ class PodDials(Chore):
                 listed = None
             self._policies[namespace] = now, listed
         return None if listed is None else [each for each in listed if _limits_ingress(each["spec"], pod)]
-
-    def _test_networks(self, suspected: set[str], sound: set[str]) -> None:
-        found: dict[str, bool] = {}
-        try:
-            found = self._networks.test_nodes(suspected, sound)
-        finally:
-            if found != self._sightings.pod_networks:
-                self._sightings.pod_networks = found
-                self._parts.wake()
 
     def _publish(self) -> None:
         sightings = self._sightings

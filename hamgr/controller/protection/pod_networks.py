@@ -4,45 +4,85 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from itertools import islice
+from typing import NamedTuple
 
+from hamgr.cluster.membership import MembershipState
+from hamgr.cluster.memo import Memo
+from hamgr.controller.chore import Chore
 from hamgr.controller.parts import Parts
+from hamgr.controller.protection.sightings import Sightings
 from hamgr.kube.at_once import at_once
+from hamgr.kube.cache import Cache
 from hamgr.kube.gateway import Kube
 from hamgr.kube.kubelets import Heard
-from hamgr.kube.objects import Obj, is_terminating, labels_of, namespace_of
-from hamgr.kube.pod_ports import CLOSED_PORT
+from hamgr.kube.nodes import ready
+from hamgr.kube.objects import NODE, Obj, is_terminating, labels_of, name_of, namespace_of
+from hamgr.kube.pod_ports import CLOSED_PORT, dial_pod
 from hamgr.kube.pods import address_of, on_node
+from hamgr.kube.sick_taint import POD_NETWORK, find_sick_taint
 
 Dial = Callable[[str, int], Heard | None]
 
 _FIRST_S = 2.0  # by then a crashed machine's kubelet has failed to answer
+_BOOT_S = 60.0  # after a reboot, the pods' status has their old addresses for a while
 _LIST_AGAIN_S = 10.0
 _MOST_NODES = 8
 _MOST_PODS = 8  # that are asked on one node
 _MOST_THIRD_NODES = 2
 
 
-class PodNetworks:
-    """Used by one thread, which it blocks."""
+class _Suspicion(NamedTuple):
+    since: float
+    due_at: float
+    boot_id: str
 
-    def __init__(self, parts: Parts, kube: Kube, dial: Dial) -> None:
-        self._parts, self._kube, self._dial = parts, kube, dial
-        self._suspected_at: dict[str, float] = {}
+
+class PodNetworks(Chore):
+    """A node is suspected while its hamgrd or a protected pod there is silent, or it is barred for its network."""
+
+    pause_s = 1.0
+
+    def __init__(self, parts: Parts, kube: Kube, cache: Cache, sightings: Sightings, dial: Dial = dial_pod) -> None:
+        super().__init__()
+        self._parts, self._kube, self._cache, self._sightings, self._dial = parts, kube, cache, sightings, dial
+        self._barred = Memo[set[str]]()
+        self._suspicions: dict[str, _Suspicion] = {}
         self._listed: dict[str, tuple[float, list[Obj]]] = {}
 
-    def test_nodes(self, suspected: set[str], ready: set[str]) -> dict[str, bool]:
+    def run_once(self) -> None:
+        failures, found = self._sightings.unanswered.values(), {}
+        suspected = {each.node for each in failures if not (each.is_refused or each.excuse)}
+        if self._parts.protects_workloads:
+            suspected |= self._parts.observations.list_unheard()
+            suspected |= self._barred.of((self._cache.changes(NODE),), self._list_barred)
+        try:
+            found = self._test_nodes(suspected)
+        finally:
+            if found != self._sightings.pod_networks:
+                self._sightings.pod_networks = found
+                self._parts.wake()
+
+    def _list_barred(self) -> set[str]:
+        return {name_of(node) for node in self._cache.list(NODE) if find_sick_taint(node).get("value") == POD_NETWORK}
+
+    def _test_nodes(self, suspected: set[str]) -> dict[str, bool]:
         """Return whether a pod answers on each node. Leave out those whose silence proves nothing. Raises KubeError.
 
         The machine itself must have answered since the suspicion began. Otherwise the whole node is lost.
         """
-        now, observations = self._parts.clock(), self._parts.observations
-        self._suspected_at = {node: self._suspected_at.get(node, now) for node in sorted(suspected)}
-        ages = {node: now - at for node, at in self._suspected_at.items()}
-        alive = [n for n, age_s in ages.items() if observations.is_machine_reachable(n, age_s) and age_s >= _FIRST_S]
-        found = {node: self._test_node(node, ready - suspected) for node in alive[:_MOST_NODES]}
+        self._suspicions = {node: self._follow_suspicion(node) for node in sorted(suspected)}
+        now, is_reachable = self._parts.clock(), self._parts.observations.is_machine_reachable
+        alive = [n for n, each in self._suspicions.items() if is_reachable(n, now - each.since) and now >= each.due_at]
+        found = {node: self._test_node(node, suspected) for node in alive[:_MOST_NODES]}
         return {node: works for node, works in found.items() if works is not None}
 
-    def _test_node(self, node: str, others: Collection[str]) -> bool | None:
+    def _follow_suspicion(self, node: str) -> _Suspicion:
+        now, boot_id = self._parts.clock(), self._parts.observations.reported_boot_id(node)
+        known = self._suspicions.get(node) or _Suspicion(now, now + _FIRST_S, boot_id)
+        is_away = known.boot_id != boot_id or is_lost(self._parts, node)
+        return _Suspicion(now, now + _BOOT_S, boot_id) if is_away else known
+
+    def _test_node(self, node: str, suspected: Collection[str]) -> bool | None:
         """A namespace's policy can silence its pods everywhere, so a silent namespace must answer on a third node."""
         parts, pods = self._parts, self._list_pods(node)
         if self._is_any_answering(pods):
@@ -51,7 +91,8 @@ class PodNetworks:
         if node == parts.settings.node or (parts.observations.is_heard_by_peers(node) if has_hamgrd else len(pods) < 2):
             return None
         namespaces = set(map(namespace_of, pods))
-        thirds = sorted(set(others) - {parts.settings.node}, key=lambda each: each not in parts.observations.members)
+        others = {name_of(each) for each in self._cache.list(NODE) if ready(each)} - {parts.settings.node, *suspected}
+        thirds = sorted(others, key=lambda each: each not in parts.observations.members)
         for third in thirds[:_MOST_THIRD_NODES]:
             if self._is_any_answering([pod for pod in self._list_pods(third) if namespace_of(pod) in namespaces]):
                 return False
@@ -71,6 +112,11 @@ class PodNetworks:
         asked = islice(sorted(pods, key=lambda pod: (not _is_hamgrd(pod), id(pod) not in firsts)), _MOST_PODS)
         heard = at_once(lambda pod: self._dial(address_of(pod), CLOSED_PORT), asked)
         return Heard.ANSWER in heard or Heard.REFUSAL in heard
+
+
+def is_lost(parts: Parts, node: str) -> bool:
+    is_down = parts.cluster_state.membership(node) in (MembershipState.LOST, MembershipState.FENCED)
+    return is_down and not parts.observations.is_only_sick(node)
 
 
 def has_address(pod: Obj) -> bool:

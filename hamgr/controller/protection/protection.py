@@ -20,6 +20,7 @@ from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.node_bars import NodeBars
 from hamgr.controller.protection.overlaps import Overlaps
 from hamgr.controller.protection.pod_dials import PodDials
+from hamgr.controller.protection.pod_networks import PodNetworks
 from hamgr.controller.protection.probe_watch import ProbeWatch
 from hamgr.controller.protection.service_watch import ServiceWatch
 from hamgr.controller.protection.sightings import Sightings
@@ -57,7 +58,8 @@ class Protection:
         sightings = Sightings()
         self._bars = NodeBars(parts, background.kube, catalog, sightings, self._sweeper.find_stale_mount)
         dials = PodDials(parts, background.kube, catalog, reached, sightings) if reached else None
-        background.chores += filter(None, (self._bars, dials, ProbeWatch(parts, background.kube, catalog, sightings)))
+        background.chores += (self._bars, ProbeWatch(parts, background.kube, catalog, sightings))
+        background.chores += (dials, PodNetworks(parts, background.kube, catalog.cache, sightings)) if dials else ()
         watch = ServiceWatch(parts, catalog, sightings, dials.wake if dials else lambda: None)
         self.failovers = Failovers(parts, leader, catalog, journal, mover, reports, watch)
         self._overlaps = Overlaps(catalog, journal)

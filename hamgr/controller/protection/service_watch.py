@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, replace
+from math import inf
 
 import structlog
 
@@ -16,7 +17,7 @@ from hamgr.kube.nodes import ready
 from hamgr.kube.objects import NODE, POD, STATEFUL_SET, Obj, controller_of, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
 from hamgr.kube.pods import PodState, is_ready, judge_pod, node_of
-from hamgr.kube.sick_taint import POD_NETWORK, explain_bad_condition, find_sick_taint
+from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
 from hamgr.protection.catalog import Catalog
@@ -27,6 +28,7 @@ STEADY_S = 60.0  # a server that has run for so long was no part of a crash loop
 FIRST_START_S = 60.0  # a workload that was not seen serving is down after so long
 _DELETION_S = 0.5  # by then the watches show whether the workload was scaled down or deleted
 _DOUBT_S = 10.0  # by then a pod has been dialed, and a silent pod's node has been tested
+_FIRST_LOOK_S = 5.0  # of a new leader, at a pod's port and Events
 
 log = structlog.get_logger(__name__)
 
@@ -80,6 +82,7 @@ class ServiceWatch:
         self._services: dict[str, dict[str, Service]] = {}  # by workload and claim
         self._unserved_at: dict[tuple[str, str], float] = {}
         self._undialed_at: dict[tuple[str, int], float] = {}  # by pod UID and restarts
+        self._confirmed: set[str] = set()  # pods that were found down, and have accepted no connection since
         self.failed_pods: dict[str, str] = {}  # why each of these Ready pods does not serve, by UID
         self.findings: list[Finding] = []
 
@@ -101,14 +104,21 @@ class ServiceWatch:
         service = Service(pod, None, restarts, longest_s, is_confirmed=True)
         self._services.setdefault(workload, {}).update(dict.fromkeys(claims_of(pod), service))
 
+    def distrust(self, pod: Obj) -> None:
+        """Take an earlier leader's word that a Ready pod does not serve, until this leader has looked for itself."""
+        self.sightings.inherited = {**self.sightings.inherited, uid_of(pod): self._parts.now()}
+        self._ask_pods()
+
     def is_back(self, pod: Obj) -> bool:
         """Return whether a Ready pod ends an outage. One without a probe must first accept a connection, if it can."""
         if self._explain_failure(pod) or _is_of_job(pod):
             return False
         sightings, now = self.sightings, self._parts.now()
         if failure := sightings.unanswered.get(uid_of(pod)):
-            is_barred = find_sick_taint(self._catalog.cache.get(NODE, node_of(pod)) or {}).get("value") == POD_NETWORK
-            return bool(failure.excuse) or not (is_barred or now - failure.since < _DOUBT_S)
+            was_down = uid_of(pod) in self._confirmed or uid_of(pod) in sightings.inherited
+            return bool(failure.excuse) or not (was_down or now - failure.since < _DOUBT_S)
+        if now - sightings.inherited.get(uid_of(pod), -inf) < _FIRST_LOOK_S:
+            return False
         if is_probed(pod) or name_server(pod) not in sightings.reached or sightings.has_reached_run(pod):
             return True
         if (run := (uid_of(pod), count_restarts(pod))) not in self._undialed_at:
@@ -150,6 +160,7 @@ class ServiceWatch:
             except Exception:  # one odd object must not stop any failover
                 log.exception("workload_not_checked", workload=workload.id)
         self._troubled = [each for each in self._troubled if each.id not in self._sound]
+        self._confirmed = self._confirmed.union(self.failed_pods) & sightings.unanswered.keys()
         self._undialed_at = self._undialed_at if self._troubled else {}
         return found
 

@@ -32,6 +32,7 @@ class Unanswered:
     is_refused: bool
     answered_at: float | None = None
     excuse: str = ""
+    node: str = ""
 
 
 @dataclass(slots=True)
@@ -41,12 +42,14 @@ class Sightings:
     reached: by `name_server`. unanswered, probe_events: by pod UID. The latter has the failed probes and the kills of
     containers that the kubelet still reports as running in a Ready pod.
     pod_networks: whether each suspected node's pod network works. A node is missing if hamgr cannot tell.
+    inherited: the UIDs of Ready pods that the last leader had found down, with the time at which this one learned it.
     """
 
     reached: Mapping[str, Reached] = field(default_factory=dict)
     unanswered: Mapping[str, Unanswered] = field(default_factory=dict)
     probe_events: Mapping[str, tuple[PodEvent, ...]] = field(default_factory=dict)
     pod_networks: Mapping[str, bool] = field(default_factory=dict)
+    inherited: Mapping[str, float] = field(default_factory=dict)
 
     def has_reached_run(self, pod: Obj) -> bool:
         """Return whether the server has accepted a connection since it last started."""

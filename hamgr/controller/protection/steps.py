@@ -201,6 +201,8 @@ def _await_scheduling(facts: Facts) -> Step:
         return Step(Phase.MOVING, Owner.SCHEDULING, _join(f"pod {name_of(facts.pod)} has no node yet", why), bool(why))
     why = facts.why_no_pod or (facts.report.message if facts.report.is_warning else "")
     text = _join("Kubernetes has not created its next pod yet", why)
+    if not why and facts.symptoms and (old := facts.symptoms.pod):
+        return Step(Phase.MOVING, Owner.APPLICATION, f"pod {name_of(old)} is still terminating")
     return Step(Phase.MOVING, Owner.SCHEDULING, text, bool(why), wants_report=True)
 
 
@@ -243,7 +245,7 @@ def _await_start(facts: Facts, pod: Obj) -> Step:
     awaited = "it has not accepted a connection" if facts.symptoms else f"its node {node_of(pod)} is not back"
     why = judged.why or facts.why_down or f"pod {name_of(pod)} is ready, but {awaited} yet"
     is_trouble = judged.state in (PodState.BLOCKED, PodState.CRASHING) or judged.restarts > 0
-    if (report.is_warning and not is_trouble) or report.reason == "Pulling":
+    if (report.is_warning and not is_trouble and judged.why) or report.reason == "Pulling":
         why = _join(why, report.message)
     is_trouble = is_trouble or (report.is_warning and report.reason != "Unhealthy")
     status = pod.get("status") or {}

@@ -9,6 +9,7 @@ from hamgr_sandbox.plain_workloads import PORT
 from hamgr.api.incident import text_of
 from hamgr.controller.protection.node_bars import BAR_S, NodeBars
 from hamgr.controller.protection.pod_dials import PodDials
+from hamgr.controller.protection.pod_networks import PodNetworks
 from hamgr.controller.protection.probe_watch import ProbeWatch
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.kube.errors import Forbidden
@@ -34,13 +35,14 @@ class DialingWorld(SickWorld):
         kube = SimpleNamespace(list=self._list, patch_merge=self._patch_node)
         record = SimpleNamespace(read=lambda: self.stored, update=lambda change: setattr(self, "stored", change({})))
         self.dials = PodDials(self.parts, kube, self.catalog, record, self.sightings, self._dial)
+        self.networks = PodNetworks(self.parts, kube, self.kube, self.sightings, self._dial)
         self.bars = NodeBars(self.parts, kube, self.catalog, self.sightings, lambda _node: "")
         self.probes = ProbeWatch(self.parts, kube, self.catalog, self.sightings)
 
     def advance(self, seconds=0.2):
         super().advance(seconds)
         self.bars.advance()
-        for chore in (self.dials, self.bars, self.probes):
+        for chore in (self.dials, self.networks, self.bars, self.probes):
             chore.run_once()
 
     def _dial(self, address, port):
@@ -100,6 +102,29 @@ def test_a_dead_pod_network_moves_the_workload_and_bars_its_node_until_a_pod_ans
     world.unreachable.clear()
     world.pass_time()
     assert not world.read_bar()
+
+
+def test_neither_a_new_leader_nor_the_loss_of_the_third_node_ends_the_outage_of_a_silent_pod(world):
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
+    cut_pod_network(world)
+    world.lead()
+    world.pass_time(0.5)
+    assert "0 of 1 pods ready" in world.read_status()
+    cut_pod_network(world, "dns-n2")
+    assert [each.until for incident in world.list_incidents() for each in incident.outages] == [""]
+    world.unreachable.clear()
+    world.pass_time(6)
+    assert (world.list_findings(), [each.over for each in world.list_incidents()]) == ([], [True])
+
+
+def test_a_rebooted_node_gets_time_to_give_its_pods_new_addresses(world):
+    world.unreachable = {"db-1", "dns-n3"}
+    world.pass_time(1.5)
+    world.kube.change(NODE, "n3", status={"nodeInfo": {"bootID": "next"}})
+    world.pass_time(20)
+    assert (world.list_moves(), world.read_bar()) == ([], {})
+    world.pass_time(60)
+    assert len(world.list_moves()) == 1
 
 
 def test_a_pod_that_hamgr_has_never_reached_is_not_called_down(world):
