@@ -6,6 +6,7 @@ its clients' outages. Timelines go to build/sick-nodes.
 
 import json
 import re
+import shlex
 import subprocess
 import time
 from contextlib import ExitStack, contextmanager
@@ -205,9 +206,8 @@ def own_faults(cluster):
         make_scripted(cluster, "full-disk", "head -c 16M /dev/zero >/data/wal/new", **logged),
         make_scripted(cluster, "corrupt", "exit 1"),
     ]
-    overloaded = Database(cluster, "overloaded", readinessProbe=INSERT | {"periodSeconds": 4, "timeoutSeconds": 2})
     bad_image, bad_option, blocked = (Database(cluster, name) for name in ("bad-image", "bad-option", "blocked"))
-    databases, found = [*scripted, overloaded, bad_image, bad_option, blocked], {}
+    databases, found = [*scripted, bad_image, bad_option, blocked], {}
     with running(cluster, "own-faults", {list_followers(cluster)[0]: databases}) as list_deleted:
         for each in scripted:
             each.run("touch /data/fault")
@@ -217,8 +217,7 @@ def own_faults(cluster):
         cluster.kubectl("set", "image", "deployment/bad-image", "main=no-such-image:2")
         option = {"spec": {"template": {"spec": {"containers": [{"name": "main", "args": ["--no-such-option"]}]}}}}
         cluster.kubectl("patch", "deployment/bad-option", f"--patch={json.dumps(option)}")
-        with overloaded.connect() as connection, blocking_by_policy(cluster, blocked):
-            connection.cursor().execute("FLUSH TABLES WITH READ LOCK")
+        with blocking_by_policy(cluster, blocked):
             said = {each.name: set() for each in databases}
             for number in range(RECOVERY_S // 10 - 1):
                 time.sleep(10)
@@ -227,7 +226,7 @@ def own_faults(cluster):
                     cluster.kubectl("delete", "pod", "--namespace=hamgr-system", "--wait=false", *leader)
                 for each in databases:
                     said[each.name].add(each.read_findings())
-        cluster.until(lambda: all(each.serves() for each in (scripted[0], overloaded, blocked)))
+        cluster.until(lambda: all(each.serves() for each in (scripted[0], blocked)))
         cluster.until(lambda: scripted[0].list_outages()[-1].until)
         for each in databases:
             outcome = {"deleted": list_deleted(each), "outages": each.list_outages()}
@@ -242,7 +241,6 @@ def own_faults(cluster):
         ("bad-option", "its configuration is the likely cause"),
         ("full-disk", "its disk is full"),
         ("out-of-memory", "it ran out of memory"),
-        ("overloaded", "which an overload can explain"),
     ],
 )
 def test_a_fault_of_the_workload_itself_is_only_reported(own_faults, name, words):
@@ -263,6 +261,16 @@ def test_a_crash_recovery_of_five_minutes_is_reported_and_not_interrupted(own_fa
 def test_a_crash_loop_that_follows_its_pod_is_moved_once(own_faults):
     assert len(own_faults["corrupt"].deleted) == 1
     assert "the fault has followed it" in own_faults["corrupt"].said
+
+
+def test_an_overloaded_server_is_only_reported(cluster):
+    db = Database(cluster, "overloaded", readinessProbe=INSERT | {"periodSeconds": 3, "timeoutSeconds": 2})
+    with running(cluster, db.name, {list_followers(cluster)[0]: [db]}) as list_deleted:
+        cluster.later(0, lambda: db.run(shlex.join([*CLIENT, "FLUSH TABLES WITH READ LOCK; DO SLEEP(40)"])))
+        cluster.until(lambda: "which an overload can explain" in db.read_findings())
+        cluster.finish()
+        await_recovery(cluster, [db])
+        assert list_deleted(db) == set()
 
 
 def test_a_dead_pod_network_on_most_nodes_is_only_reported(cluster):
