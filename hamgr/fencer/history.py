@@ -9,6 +9,7 @@ from itertools import accumulate
 import structlog
 
 from hamgr.fencer.level_table import spec_of
+from hamgr.fencer.reasons import SICK_NODE
 from hamgr.fencer.record_json import read_record
 from hamgr.fencer.records import FenceRecord, NotOurs, Outcome
 from hamgr.store import Deposed, Leadership, Snapshot, Store
@@ -19,6 +20,7 @@ KEPT = 100
 """Ended fences, at most."""
 _KEPT_ALWAYS = 20  # as many as the status shows
 _KEPT_DISKS = 500  # of all together: every new leader reads them, and keeps them in memory
+MOVES_WINDOW_S = 3600.0
 _COUNTED_S = 86_400.0  # far above any sensible fence-loop-interval
 
 log = structlog.get_logger(__name__)
@@ -86,7 +88,8 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
 
     The last successful fence of each node stays whatever its age: by it one tells whether the node is back. Nor
     do disks push out that a node was switched off lately: the guard against a loop of fences counts these.
-    The last fence that has yet to start a machine stays too.
+    The last fence that has yet to start a machine stays too, and so do the recent moves from sick nodes, whose limit
+    counts them.
     """
     disks = accumulate(len(record.volumes) for record in reversed(ended))
     small = max(_KEPT_ALWAYS, sum(so_far <= _KEPT_DISKS for so_far in disks))
@@ -100,7 +103,9 @@ def surplus(ended: Sequence[FenceRecord], keep: int = KEPT) -> list[str]:
         counts = is_switched and ended[-1].started_at - record.started_at < _COUNTED_S
         return record.id in last.values() or (record.id not in too_many and (record.id not in too_large or counts))
 
-    return [record.id for record in ended if not stays(record) and record.id not in owing.values()]
+    moves = (each for each in ended[-KEPT:] if each.reason.code == SICK_NODE)
+    needed = {*owing.values(), *(each.id for each in moves if ended[-1].started_at - each.started_at < MOVES_WINDOW_S)}
+    return [record.id for record in ended if not stays(record) and record.id not in needed]
 
 
 def records_of(snapshot: Snapshot, unusable: dict[str, str] | None = None) -> list[FenceRecord]:

@@ -19,6 +19,7 @@ from hamgr.controller.protection.holders import Holders
 from hamgr.controller.protection.kube_reports import KubeReports
 from hamgr.controller.protection.service_watch import ServiceWatch
 from hamgr.controller.protection.symptoms import Cause, Fault, Symptoms
+from hamgr.fencer.history import MOVES_WINDOW_S
 from hamgr.fencer.levels import stop, volume
 from hamgr.fencer.reasons import SICK_NODE, reason
 from hamgr.fencer.records import FenceRecord, Outcome
@@ -34,7 +35,7 @@ from hamgr.protection.recovery_setting import explain_report_only
 from hamgr.protection.servers import count_restarts, list_servers
 from hamgr.protection.workloads import Placement, Workload
 
-MOST_MOVES, MOVES_WINDOW_S = 3, 3600.0
+MOST_MOVES = 3  # within MOVES_WINDOW_S
 FIRST_PAUSE_S = 30.0  # between two moves; it doubles
 CURED_S = 600.0  # a pod that has served for so long after a move has a new fault
 _LONGEST_STOP_S, _STOP_MARGIN_S = 30.0, 5.0

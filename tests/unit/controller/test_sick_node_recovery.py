@@ -12,6 +12,7 @@ from hamgr.api.incident import text_of
 from hamgr.controller.fencing.protected_targets import describe_protected
 from hamgr.controller.protection.sightings import Reached, Unanswered
 from hamgr.controller.requests.protected import find_protected_target
+from hamgr.fencer.history import surplus
 from hamgr.fencer.reasons import reason
 from hamgr.kube.nodes import CSI_NODE_IDS, SICK
 from hamgr.kube.objects import DEPLOYMENT, NODE, POD
@@ -318,6 +319,14 @@ def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
     world.cluster_state.note_cleanup(world.time)
     world.pass_time(11)
     assert len(world.list_moves()) == 4
+
+
+def test_a_short_fence_history_keeps_the_moves_that_the_limit_counts(world):
+    world.back_off()
+    world.pass_time(1)
+    (move,) = world.fencer.running.values()
+    soon, late = (replace(move, id="later", started_at=move.started_at + seconds) for seconds in (60, 4000))
+    assert (surplus([move, soon], keep=1), surplus([move, late], keep=1)) == ([], [move.id])
 
 
 def test_a_workload_is_not_moved_if_every_other_node_is_sick(world):
