@@ -6,7 +6,8 @@ profile: etcd
 # For profile light: the number of hamgrd pods, 2 to 10. 0: three, or two on two nodes and under `helm template`.
 replicas: 0
 # For profile light: how often an unchanged status is written to the store's Secret. The plugin of an earlier release needs 10s.
-statusRefresh: 60s
+# Empty: 60s in a new `helm install`. An upgrade keeps what is in force, and `helm template` gives 10s.
+statusRefresh: ""
 
 # The cluster's name: all keys in etcd are below /hamgr/CLUSTER/, and all pods carry it as a label.
 cluster: main

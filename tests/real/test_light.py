@@ -17,6 +17,7 @@ from hamgr_sandbox.errors import SandboxError
 from hamgr_sandbox.network import Peer
 from hamgr_sandbox.plain_workloads import KV_SERVER, PORT, make_deployment
 from hamgr_sandbox.real.control import REGISTRY_PORT
+from hamgr_sandbox.real.tools import CHECKOUT
 
 from hamgr.kube.objects import uid_of
 from hamgr.kube.pods import node_of
@@ -76,6 +77,11 @@ def test_it_runs_two_pods_without_disks_and_the_doctor_finds_no_obstacle(cluster
     assert len(cluster.ready_pods()) == 2
     assert cluster.kubectl("get", SYSTEM, "pvc,statefulsets,daemonsets", "--output=name") == ""
     assert "No check found an obstacle" in cluster.run_plugin("doctor")
+
+
+def test_a_new_install_refreshes_its_status_once_a_minute_and_an_upgrade_keeps_that(cluster):
+    rendered = cluster.helm("upgrade", SYSTEM, "hamgr", str(CHECKOUT / "config/chart"), "--dry-run=server")
+    assert (cluster.status().refresh_s, "status-refresh: 60s" in rendered) == (60, True)
 
 
 def test_an_operator_needs_only_the_charts_role(cluster):

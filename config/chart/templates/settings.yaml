@@ -3,7 +3,10 @@
 {{- if include "hamgr.isLight" . }}
 {{- $own = merge $own (dict "store" "kubernetes" "kubernetes" (dict "namespace" .Release.Namespace)) }}
 {{- $_ := set $own "host-access" false }}
-{{- with .Values.statusRefresh }}{{ $_ := set $own "times" (dict "status-refresh" .) }}{{ end }}
+{{- /* The plugin of an earlier release would call a slower status old, so only a new install gets one unasked. */}}
+{{- $isNew := and .Release.IsInstall (lookup "v1" "Namespace" "" "kube-system") }}
+{{- $installed := dig "data" "hamgrd.yaml" "{}" (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name) | fromYaml }}
+{{- with .Values.statusRefresh | default (ternary (dig "times" "status-refresh" "" $installed) "60s" (empty $isNew)) }}{{ $_ := set $own "times" (dict "status-refresh" .) }}{{ end }}
 {{- else }}
 {{- $endpoints := include "hamgr.etcdEndpoints" . | fromYamlArray }}
 {{- $_ := set $own "etcd" (dict "endpoints" $endpoints "ca" "etcd/ca.crt" "cert" "etcd/tls.crt" "key" "etcd/tls.key") }}
