@@ -20,7 +20,7 @@ BUGS = {
     "stop-not-run": Bug((Change("hamgr/execd/actions.py", _RUN, _SKIP_STOP),), TWO_ADDRESSES),
     "power-not-cut": Bug(
         (
-            Change("hamgr/fencer/levels/node.py", "device.off(node, self._last_look())", "pass"),
+            Change("hamgr/fencer/levels/node.py", "device.off(node, make_last_look(self._permit))", "pass"),
             Change("hamgr/fencer/levels/node.py", "state = device.state(node)", 'state = "off"'),
         ),
         TWO_MOUNTS,
