@@ -227,7 +227,10 @@ def _is_over_before(story: _Story, fault: Event) -> bool:
         ends = [seconds(outage.until) for outage in outages if outage.until]
         if not ends or seconds(fault.at) - max(ends) < _AFTERMATH_S:
             return False
-    return bool(outages) and all(outage.until or outage.meant for outage in outages)
+    # A long outage of a workload has begun in an earlier story, which is joined with this one later.
+    latest = {noted.event.resource: noted.event.code for noted in story.of(*WORKLOAD_EVENTS)}
+    has_recovered = set(latest.values()) == {WORKLOAD_UP}
+    return (bool(outages) or has_recovered) and all(outage.until or outage.meant for outage in outages)
 
 
 def _story_at(stories: Sequence[_Story], at: float) -> _Story | None:
@@ -321,7 +324,8 @@ def _cause(story: _Story, first: _Noted) -> str:
     if faults := [*story.ailing, *(noted for noted in story.failures if noted.task == "monitor")]:
         return min(faults, key=lambda noted: noted.number).event.text
     if down := next((noted for noted in story.of(WORKLOAD_DOWN) if noted.event.data.get("unasked")), None):
-        return down.event.text
+        count = len({noted.event.resource for noted in story.of(WORKLOAD_DOWN)})
+        return f"{count} workloads were interrupted; first, {down.event.text}" if count > 1 else down.event.text
     if _is_observed_outage(first.event):
         return first.event.text
     if orders := [noted for noted in story.of("order") if noted.at <= first.at]:
@@ -597,7 +601,8 @@ def _data(story: _Story, outages: Sequence[Outage], readings: Sequence[Numbered]
         return f"No acknowledged write can have been lost: it has kept its node and its disk. {_SYNCED}", True
     why = "the old instance had stopped before the next one started"
     if proved:
-        why = f"the disk was not attached elsewhere before {' and '.join(proved)} was confirmed to have stopped writing"
+        confirmed = f"{' and '.join(proved)} {'were' if len(proved) > 1 else 'was'} confirmed"
+        why = f"the disk was not attached elsewhere before {confirmed} to have stopped writing"
     return f"No acknowledged write can have been lost: {why}. {_SYNCED}", True
 
 

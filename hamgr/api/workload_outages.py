@@ -47,6 +47,9 @@ def _measure(own: Sequence[Event], loss: Event | None, awaited_at: float | None)
     if up is None or not up.node:
         spending = "" if up else str(own[-1].data.get("owner", ""))
         return Outage(down.resource, text_of(since), by, meant=up is not None, spent=spent, spending=spending)
+    is_bound = is_bound and not any(
+        each.data.get("unasked") for each in own[1:]
+    )  # it may have hung before its deletion
     is_bound = is_bound and bool(up.data.get("probed", True))  # without a probe, a pod is ready before it serves
     return Outage(down.resource, text_of(since), by, up.at, round(seconds(up.at) - since, 3), False, is_bound, spent)
 

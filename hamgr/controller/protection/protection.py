@@ -27,7 +27,7 @@ from hamgr.controller.protection.sightings import Sightings
 from hamgr.controller.protection.taints import TaintSweeper
 from hamgr.controller.protection.view import FailoverView
 from hamgr.fencer.records import FenceRecord
-from hamgr.kube.nodes import FENCED
+from hamgr.kube.nodes import FENCED, ready
 from hamgr.kube.objects import name_of
 from hamgr.kube.pods import node_of
 from hamgr.protection.catalog import Catalog
@@ -128,5 +128,6 @@ class Protection:
             name = name_of(node)
             if self._parts.cluster_state.membership(name) in UP or name not in self._parts.cluster.nodes:
                 claim = self._sweeper.find_stale_mount(node)
-                until = f"its kubelet has unmounted claim {claim}" if claim else "it is Ready and the fence has ended"
+                until = "the fence has ended" if ready(node) else "it is Ready and its fence has ended"
+                until = f"its kubelet has unmounted claim {claim}" if claim else until
                 yield Finding("node-tainted", f"node {name} has the taint {FENCED} until {until}", node=name)

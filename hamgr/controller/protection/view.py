@@ -63,6 +63,7 @@ class FailoverView:
         observed = self.observed.get(name, ()) if serving < workload.replicas else ()
         for outage in observed:
             where = f" and is down on {outage.node}" if outage.node else ""
+            where = " while Kubernetes replaces its deleted pod" if outage.is_planned else where
             text = f"{name} has {serving} of {workload.replicas} pods ready{where}: {outage.reason}"
             severity = WARNING if serving or outage.is_planned else CRITICAL
             yield Finding("workload-not-ready", text, severity, name, outage.node)

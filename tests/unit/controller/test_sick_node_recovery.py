@@ -119,6 +119,36 @@ def test_a_rollout_that_does_not_end_becomes_an_unplanned_outage_with_an_alert(w
     )
 
 
+def test_a_crash_soon_after_a_long_outage_is_another_incident(world):
+    world.run_server(is_ready=False, restarts=1)
+    world.pass_time(40)
+    world.run_server(restarts=1)
+    world.pass_time(5)
+    world.crash("n3")
+    world.pass_time(1)
+    assert [(each.over, "fell silent" in each.cause) for each in world.list_incidents()] == [
+        (True, False),
+        (False, True),
+    ]
+
+
+def test_the_deletion_of_a_hung_pod_is_no_bound_for_its_outage(world):
+    delete_pod(world)
+    world.pass_time(45)
+    world.finish_move(2, "n2")
+    world.run_server("db-2")
+    world.pass_time(0.5)
+    assert [(each.ordered, each.outages[0].served) for each in world.list_incidents()] == [(False, False)]
+
+
+def test_an_incident_of_two_workloads_does_not_name_only_the_first(world):
+    world.serve("other", "n2")
+    for pod in ("db-1", "other-1"):
+        world.run_server(pod, is_ready=False, restarts=1)
+    world.pass_time()
+    assert world.list_incidents()[0].cause.startswith(f"2 workloads were interrupted; first, {DB} is down")
+
+
 def test_scaling_to_zero_is_no_outage(world):
     world.labelled.change(DEPLOYMENT, "db", spec={"replicas": 0})
     delete_pod(world)
