@@ -3,6 +3,9 @@
 {{- if include "hamgr.isLight" . }}
 {{- $own = merge $own (dict "store" "kubernetes" "kubernetes" (dict "namespace" .Release.Namespace)) }}
 {{- $_ := set $own "host-access" false }}
+{{- if not (regexMatch "^([1-9][0-9]*(s|min)?)?$" (toString (.Values.statusRefresh | default ""))) }}
+{{- fail "statusRefresh must be a duration such as 10s or 60s" }}
+{{- end }}
 {{- /* The plugin of an earlier release would call a slower status old, so only a new install gets one unasked. */}}
 {{- $isNew := and .Release.IsInstall (lookup "v1" "Namespace" "" "kube-system") }}
 {{- $installed := dig "data" "hamgrd.yaml" "{}" (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name) | fromYaml }}
