@@ -136,7 +136,9 @@ class CloudCluster(DemoCluster):
         """Return the value of one of hamgr's keys, or all values below a key that ends in a slash."""
         if self.setup.profile != "light":
             return self.etcd.read(self.survivor, key) if self.setup.profile else []
-        data = self.request("get", SECRET.path(name_secret(CLUSTER_NAME), NAMESPACE)).get("data") or {}
+        selector = f"metadata.name={name_secret(CLUSTER_NAME)}"  # the Secret is missing until a hamgrd has started
+        secrets = self.sandbox.request("get", SECRET.collection(NAMESPACE), fieldSelector=selector)["items"]
+        data = (secrets[0].get("data") if secrets else None) or {}
         rows = sorted(unpack(b64decode(data.get(FIELD, "")))[1].items())
         return [row.to_entry().value for name, row in rows if key in (name, f"{name.rpartition('/')[0]}/")]
 
