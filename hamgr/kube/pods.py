@@ -25,6 +25,7 @@ from hamgr.kube.objects import (
     POD,
     Obj,
     annotations_of,
+    controller_of,
     instance_of,
     is_terminating,
     labels_of,
@@ -201,6 +202,10 @@ def _is_cut_off(pod: Mapping[str, Any]) -> bool:
     ready, containers = (_condition(pod, kind) for kind in ("Ready", "ContainersReady"))
     gated = ready.get("reason") == "ReadinessGatesNotReady"
     return ready.get("status") == "False" and containers.get("status") == "True" and not gated
+
+
+def is_of_job(pod: Obj) -> bool:
+    return controller_of(pod).get("kind") == "Job"
 
 
 def has_run(pod: Mapping[str, Any]) -> bool:

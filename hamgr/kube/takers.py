@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from hamgr.kube.objects import Kind, Obj, annotations_of, controller_of, is_terminating, name_of, uid_of
-from hamgr.kube.pods import has_ended, node_of
+from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import access_modes, written_claims
 from hamgr.kube.workloads import find_parent
 
@@ -84,7 +84,7 @@ class ClaimWriters:
         self._pods: dict[str, dict[str, list[Obj]]] = defaultdict(lambda: defaultdict(list))  # by claim and owner
         self._creators: dict[str, list[str]] = defaultdict(list)  # by claim
         for pod in {uid_of(pod): pod for pod in pods}.values():
-            if not has_ended(pod) and controller_of(pod).get("kind") != "Job":
+            if not has_ended(pod) and not is_of_job(pod):
                 for claim in set(written_claims(pod)):
                     self._pods[claim][_name_owner(pod)].append(pod)
         for owner, obj in self._workloads.items():

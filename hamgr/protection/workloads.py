@@ -22,7 +22,7 @@ from hamgr.kube.objects import (
     namespace_of,
     uid_of,
 )
-from hamgr.kube.pods import has_ended, node_of
+from hamgr.kube.pods import has_ended, is_of_job, node_of
 from hamgr.kube.volumes import claims_of, claims_of_set, written_claims
 from hamgr.kube.workloads import find_parent as find_parent
 from hamgr.protection.servers import Server, list_servers
@@ -86,6 +86,10 @@ class Workload:
     @property
     def replicas(self) -> int:
         return int(bool(self.pods) if self.kind is PVC else self.obj["spec"].get("replicas", 1))
+
+    def list_server_pods(self) -> list[Obj]:
+        """The label of a claim also covers a backup Job's pod, which serves no client."""
+        return [pod for pod in self.pods if not is_of_job(pod)]
 
     def list_servers(self) -> list[Server]:
         """Return the containers that write to its claims, as its next pod will have them."""

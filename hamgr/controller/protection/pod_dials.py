@@ -125,7 +125,7 @@ class PodDials(Chore):
         if (workloads := self._catalog.list_workloads()) is self._followed:
             return
         before, self._targets, self._followed = self._targets, {}, workloads
-        for pod in (pod for each in workloads for pod in each.pods):
+        for pod in (pod for each in workloads for pod in each.list_server_pods()):
             target = before.get(uid_of(pod))
             if target is None or target.pod is not pod:
                 if not has_address(pod):
@@ -151,10 +151,8 @@ class PodDials(Chore):
         self._to_knock = self._to_knock or deque(self._targets)
         uids = [self._to_knock.popleft() for _ in range(min(_KNOCKS, len(self._to_knock)))]
         for target in filter(None, map(self._targets.get, uids)):
-            is_reached, now = (
-                target.failing_since is None and name_server(target.pod) in self._reached,
-                self._parts.now(),
-            )
+            now = self._parts.now()
+            is_reached = target.failing_since is None and name_server(target.pod) in self._reached
             if not (is_reached and now - target.knock_failed_at >= _KNOCK_AGAIN_S and self._is_worth_asking(target)):
                 continue
             if self._dial(address_of(target.pod), CLOSED_PORT) in (Heard.ANSWER, Heard.REFUSAL):

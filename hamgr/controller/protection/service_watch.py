@@ -14,9 +14,9 @@ from hamgr.controller.protection.outage_start import OutageStart, find_service_e
 from hamgr.controller.protection.probe_watch import is_about_ready_run
 from hamgr.controller.protection.sightings import Sightings, name_server
 from hamgr.kube.nodes import ready
-from hamgr.kube.objects import NODE, POD, STATEFUL_SET, Obj, controller_of, is_terminating, name_of, uid_of
+from hamgr.kube.objects import NODE, POD, STATEFUL_SET, Obj, is_terminating, name_of, uid_of
 from hamgr.kube.pod_events import PodEvent
-from hamgr.kube.pods import PodState, is_ready, judge_pod, node_of
+from hamgr.kube.pods import PodState, is_of_job, is_ready, judge_pod, node_of
 from hamgr.kube.sick_taint import explain_bad_condition
 from hamgr.kube.volumes import claims_of, claims_of_set
 from hamgr.kube.workloads import find_parent
@@ -111,7 +111,7 @@ class ServiceWatch:
 
     def is_back(self, pod: Obj) -> bool:
         """Return whether a Ready pod ends an outage. One without a probe must first accept a connection, if it can."""
-        if self._explain_failure(pod) or _is_of_job(pod):
+        if self._explain_failure(pod) or is_of_job(pod):
             return False
         sightings, now = self.sightings, self._parts.now()
         if failure := sightings.unanswered.get(uid_of(pod)):
@@ -129,7 +129,7 @@ class ServiceWatch:
     def list_wanted_claims(self, workload: Workload) -> set[str]:
         """Return the claims that should have a serving pod. Those of a pod that was scaled away need none."""
         claims, spec = set(workload.list_disks(self._catalog.cache)), workload.obj["spec"]
-        staying = {claim for pod in _list_pods(workload) if not is_terminating(pod) for claim in claims_of(pod)}
+        staying = {claim for pod in workload.list_server_pods() if not is_terminating(pod) for claim in claims_of(pod)}
         if not workload.template:
             known = (*workload.pods, *(each.pod for each in self._services.get(workload.id, {}).values()))
             return claims if staying or any(map(self._is_replaced, known)) else set()
@@ -178,7 +178,7 @@ class ServiceWatch:
     def _check(
         self, workload: Workload, dead_nodes: Collection[str], unserved_at: dict[tuple[str, str], float]
     ) -> Iterator[Interruption]:
-        now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), _list_pods(workload)
+        now, wanted, pods = self._parts.now(), self.list_wanted_claims(workload), workload.list_server_pods()
         for pod in (pod for pod in pods if is_ready(pod) and node_of(pod) not in dead_nodes):
             if why := self._explain_failure(pod):
                 self.failed_pods[uid_of(pod)] = why
@@ -309,12 +309,3 @@ class ServiceWatch:
                 "server's load and its disk"
             )
             yield Finding("probe-timed-out", text, resource=name, node=node)
-
-
-def _list_pods(workload: Workload) -> list[Obj]:
-    return [pod for pod in workload.pods if not _is_of_job(pod)]
-
-
-def _is_of_job(pod: Obj) -> bool:
-    """The label of a claim also covers a backup's pod, which serves no client."""
-    return controller_of(pod).get("kind") == "Job"

@@ -10,13 +10,12 @@ from hamgr.kube.gateway import Kube
 from hamgr.kube.objects import (
     LABEL_CLUSTER,
     Obj,
-    controller_of,
     is_terminating,
     labels_of,
     name_of,
     namespace_of,
 )
-from hamgr.kube.pods import delete_gracefully
+from hamgr.kube.pods import delete_gracefully, is_of_job
 from hamgr.kube.volumes import before_scaling, claims_of_set, written_claims
 from hamgr.kube.workloads import WORKLOAD_KINDS, find_parent, has_gate
 
@@ -25,7 +24,7 @@ _KINDS = {kind.name.lower(): kind for kind in WORKLOAD_KINDS}
 
 def is_foreign_writer(pod: Obj, claim: str) -> bool:
     """Return whether a pod that is neither hamgr's nor a Job's can write to the claim."""
-    is_exempt = LABEL_CLUSTER in labels_of(pod) or controller_of(pod).get("kind") == "Job" or has_gate(pod)
+    is_exempt = LABEL_CLUSTER in labels_of(pod) or is_of_job(pod) or has_gate(pod)
     return not is_exempt and claim in written_claims(pod)
 
 

@@ -14,9 +14,10 @@ from hamgr.controller.protection.probe_watch import ProbeWatch
 from hamgr.controller.protection.sightings import Sightings
 from hamgr.kube.errors import Forbidden
 from hamgr.kube.kubelets import Heard
-from hamgr.kube.objects import DEPLOYMENT, NODE, POD
+from hamgr.kube.objects import DEPLOYMENT, NODE, POD, PVC
 from hamgr.kube.pods import node_of
 from hamgr.kube.sick_taint import find_sick_taint
+from hamgr.protection.workloads import PROTECTED
 
 POLICY = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
 
@@ -115,6 +116,20 @@ def test_neither_a_new_leader_nor_the_loss_of_the_third_node_ends_the_outage_of_
     world.unreachable.clear()
     world.pass_time(6)
     assert (world.list_findings(), [each.over for each in world.list_incidents()]) == ([], [True])
+
+
+def test_a_backup_job_on_a_protected_claim_does_not_erase_that_the_server_has_answered(world):
+    world.labelled.remove(DEPLOYMENT, "db")
+    world.kube.change(PVC, "data-db", metadata={"labels": PROTECTED})
+    world.pass_time()
+    server = world.kube.find(POD, "db-1")
+    owner = {"kind": "Job", "name": "backup", "uid": "job", "controller": True}
+    spec = server["spec"] | {"containers": [{"name": "backup"}]}
+    metadata = {"name": "backup-1", "ownerReferences": [owner]}
+    assert list(world.stored) == ["default/data-db"]
+    world.kube.put(POD, {"metadata": metadata, "spec": spec, "status": server["status"]})
+    world.pass_time()
+    assert list(world.stored) == ["default/data-db"]
 
 
 def test_a_rebooted_node_gets_time_to_give_its_pods_new_addresses(world):
