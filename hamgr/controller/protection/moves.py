@@ -203,8 +203,8 @@ def _has_replaced(move: FenceRecord, pod: Obj | None) -> bool:
 
 
 def _offer_fence(placement: Placement) -> str:
-    pods = (f"{placement.namespace}/{name_of(pod)}" for pod in placement.users)
-    return f". To move it, run `hamgr fence {next(pods, placement.node)}`"
+    pods = placement.users
+    return f". To move it, run `hamgr fence {placement.namespace}/{name_of(pods[0])}`" if pods else ""
 
 
 def _format_time(at: float) -> str:

@@ -17,7 +17,7 @@ from hamgr.controller.protection.steps import Owner
 from hamgr.controller.protection.view import is_serving
 from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
-from hamgr.kube.objects import NODE, POD, Obj, name_of, namespace_of, uid_of
+from hamgr.kube.objects import NODE, POD, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
 from hamgr.kube.pods import ended_cleanly, is_ready, node_of
 from hamgr.kube.volumes import claims_of
@@ -76,7 +76,7 @@ class Outages:
         elif was_down and not failover.is_down:
             pod, own = users[min(wanted)], filter(failover.is_recent, taking)
             is_proved = any(each.proofs or _has_released(each, wanted) for each in own)
-            is_proved = is_proved or self._has_old_pod_ended(failover, namespace_of(pod))
+            is_proved = is_proved or self._have_old_pods_ended(failover, namespace_of(pod))
             self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, probed=is_probed(pod))
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
@@ -95,25 +95,34 @@ class Outages:
 
     def _describe_start(self, failover: Failover, workload: Workload) -> dict[str, Any]:
         cache, source = self._catalog.cache, failover.source
-
-        def is_user(pod: Obj) -> bool:
-            return namespace_of(pod) == workload.namespace and not failover.claims.isdisjoint(claims_of(pod))
-
-        old = [pod for pod in workload.pods if node_of(pod) == source and is_user(pod)]
+        users = [pod for pod in workload.pods if not failover.claims.isdisjoint(claims_of(pod))]
+        old = [pod for pod in users if node_of(pod) == source]
         if not old:
-            known = (*cache.list(POD, workload.namespace), *cache.list_departed(POD))
-            old = [pod for pod in known if node_of(pod) == source and is_user(pod)]
+            old = [pod for pod in self._list_known_users(failover, workload.namespace) if node_of(pod) == source]
         node = cache.get(NODE, source) or cache.last_seen(NODE, source)
-        found = find_outage_start(node, old, list(filter(is_user, workload.pods)))
+        found = find_outage_start(node, old, users)
         if failover.fenced_at is not None and (found is None or found.at + 1 > failover.fenced_at):
             return {"since": round(failover.fenced_at, 3), "since_by": "its fence began", "bound": True}
         return _encode_start(found)
 
-    def _has_old_pod_ended(self, failover: Failover, namespace: str) -> bool:
-        """Return whether its kubelet has reported the end of the pod that served, which needs no fence as a proof."""
-        (name, uid), cache = failover.old_pod, self._catalog.cache
-        known = (find(POD, name, namespace) for find in (cache.get, cache.last_seen))
-        return any(pod is not None and uid_of(pod) == uid and ended_cleanly(pod) for pod in known)
+    def _list_known_users(self, failover: Failover, namespace: str) -> list[Obj]:
+        """Return the pods that mount its claims, and the last states of the deleted ones that the cache remembers."""
+        cache = self._catalog.cache
+        known = (*cache.list(POD, namespace), *cache.list_departed(POD))
+        return [pod for pod in known if namespace_of(pod) == namespace and failover.claims & {*claims_of(pod)}]
+
+    def _have_old_pods_ended(self, failover: Failover, namespace: str) -> bool:
+        """Return whether kubelets have reported the end of the pod that served, and of each later one that is gone."""
+        users = self._list_known_users(failover, namespace)
+        if (first := next((pod for pod in users if uid_of(pod) == failover.old_pod[1]), None)) is None:
+            return False
+        staying = {uid_of(pod) for pod in self._catalog.cache.list(POD, namespace) if not is_terminating(pod)}
+        later = (pod for pod in users if uid_of(pod) not in staying and _read_creation(pod) >= _read_creation(first))
+        return all(map(ended_cleanly, (first, *later)))
+
+
+def _read_creation(pod: Obj) -> float:
+    return parse_time(pod["metadata"].get("creationTimestamp"))
 
 
 def _encode_start(start: OutageStart | None) -> dict[str, Any]:

@@ -100,7 +100,7 @@ def diagnose(seen: Symptoms) -> Fault | None:
     pod = seen.pod
     servers = list_servers(pod) if pod else []
     if pod is None or (is_terminating(pod) and all(each.running_since is None for each in servers)):
-        return _check_unmount(seen)
+        return None if pod and _is_shutting_down(seen, pod) else _check_unmount(seen)
     kill = _check_kill(seen, pod, servers)
     if is_terminating(pod) or (kill and kill.is_due):
         return kill
@@ -118,13 +118,18 @@ def diagnose(seen: Symptoms) -> Fault | None:
     )
 
 
+def _is_shutting_down(seen: Symptoms, pod: Obj) -> bool:
+    """A sidecar or an init container may use the disk until the end of the deleted pod's grace period."""
+    return has_run(pod) and seen.now <= parse_time(pod["metadata"]["deletionTimestamp"]) + KILL_MARGIN_S
+
+
 def _check_unmount(seen: Symptoms) -> Fault | None:
     is_attached = any(not each.leaving for each in seen.attachments)
     deadline_s = UNMOUNT_AFTER_STOP_S if seen.was_stopped else UNMOUNT_S
     if not (is_attached and seen.is_awaited and seen.unchanged_s >= deadline_s):
         return None
     cause = Cause.NO_UNMOUNT_AFTER_STOP if seen.was_stopped else Cause.NO_UNMOUNT
-    return Fault(cause, f"node {seen.node} has not released the disk, although the pod there has ended")
+    return Fault(cause, f"node {seen.node} has not released the disk, although no server runs there")
 
 
 def _check_kill(seen: Symptoms, pod: Obj, servers: list[Server]) -> Fault | None:

@@ -105,6 +105,22 @@ def test_a_rollout_is_a_planned_outage_and_no_failover(world):
     assert not any(map(Failovers().take, world.events))
 
 
+def test_the_clean_end_of_the_first_pod_proves_nothing_about_a_later_one_that_was_force_deleted(world):
+    delete_pod(world)
+    world.pass_time(2)
+    world.kube.change(POD, "db-1", status={"phase": "Succeeded", "containerStatuses": []})
+    world.kube.remove(POD, "db-1")
+    world.place_pod(2, "n3")
+    world.run_server("db-2", is_ready=False)
+    world.pass_time(2)
+    world.kube.remove(POD, "db-2")
+    world.detach("db", "n3")
+    world.place_pod(3, "n2")
+    world.run_server("db-3")
+    world.pass_time(0.5)
+    assert [each.data["proved"] for each in world.events if each.code == "workload_up"] == [False]
+
+
 def test_a_rollout_that_does_not_end_becomes_an_unplanned_outage_with_an_alert(world):
     world.kube.remove(POD, "db-1")
     world.place_pod(2, "n3")
@@ -240,6 +256,26 @@ def test_a_disk_that_stays_attached_after_the_stop_is_detached(world):
     world.add_pod("db", 2, "n2", {"phase": "Pending"})
     world.pass_time(16)
     assert world.list_moves()[1:] == [("n3", "no-unmount-after-stop", DETACH)]
+
+
+def test_a_sidecar_gets_the_whole_grace_period_before_the_disk_is_detached(world):
+    ended = {"name": "main", "state": {"terminated": {"exitCode": 0, "finishedAt": text_of(world.time)}}}
+    sidecar = {"name": "uploader", "state": {"running": {"startedAt": text_of(world.time - 900)}}}
+    deletion = {"deletionTimestamp": text_of(world.time + 120), "deletionGracePeriodSeconds": 120}
+    world.kube.change(POD, "db-1", metadata=deletion, status={"containerStatuses": [ended, sidecar], "conditions": []})
+    world.pass_time(125)
+    assert world.list_moves() == []
+    world.pass_time(10)
+    assert world.list_moves() == [("n3", "no-unmount", DETACH)]
+
+
+def test_the_status_offers_no_fence_of_a_whole_node_to_move_one_disk(world):
+    world.labelled.change(DEPLOYMENT, "db", metadata={"annotations": {"hamgr.io/recovery": "report"}})
+    world.kube.remove(POD, "db-1")
+    world.add_pod("db", 2, "n2", {"phase": "Pending"})
+    world.pass_time(70)
+    assert "hamgr.io/recovery" in world.read_status()
+    assert "hamgr fence" not in world.read_status()
 
 
 def fill_disk(world):
