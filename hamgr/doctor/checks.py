@@ -147,7 +147,7 @@ CLUSTER_CHECKS: tuple[Check[Facts], ...] = (
     *DAEMON_CHECKS,
     Check("kubelets' ports", check_kubelet_ports),
     Check("CSI attacher", casualties.check_attachers),
-    Check("power fence", fencing.check_power_fence),
+    Check("power fence, if a known cloud disk needs one", fencing.check_power_fence),
     Check("store and hamgrd without the workload's node", casualties.check_store_and_daemons),
     Check("zones", zones.check_zones),
     Check("detection time", light.check_detection, in_status=False),
