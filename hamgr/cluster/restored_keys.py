@@ -6,9 +6,9 @@ A daemon's copy may lack the last writes, so it must allow no fence or promotion
 from __future__ import annotations
 
 from contextlib import suppress
-from datetime import UTC, datetime
 
 from hamgr.api.events import Event
+from hamgr.api.incident import text_of
 from hamgr.cluster.state import SETS
 from hamgr.clusterfile.source import ConfigError, read_yaml
 from hamgr.fencer.history import FENCES
@@ -70,7 +70,7 @@ def _may_have_resources(text: str) -> bool:
 
 
 def _make_event(outcome: str, now: float) -> Json:
-    at = datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    at = text_of(now)
     return Event(at, "store_restored", f"hamgr's store was deleted or emptied: {outcome}", "warning").to_value()
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from hamgr.kube.objects import Obj, labels_of, listed_in
 from hamgr.kube.pod_events import parse_time
+from hamgr.kube.services import selects
 
 _DATABASE_PORTS = (3306, 5432)
 _PROBES = ("readinessProbe", "livenessProbe", "startupProbe")
@@ -77,7 +78,7 @@ def find_port(pod: Obj, services: Iterable[Obj]) -> int | None:
     targets = [
         port.get("targetPort") or port.get("port")
         for service in services
-        if (selector := service["spec"].get("selector")) and selector.items() <= labels_of(pod).items()
+        if selects(service, labels_of(pod))
         for port in listed_in(service["spec"], "ports")
         if port.get("protocol", "TCP") == "TCP"
     ]

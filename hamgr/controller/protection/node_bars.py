@@ -73,7 +73,8 @@ class NodeBars(Chore):
             with suppress(Conflict, NotFound):
                 if (value := self._choose_value(node)) != find_sick_taint(node).get("value", ""):
                     set_sick_taint(self._kube, node, value)
-                    self.news += [("node_barred", f"node {name_of(node)} gets the taint {SICK}={value}")] * bool(value)
+                    if value:
+                        self.news.append(("node_barred", f"node {name_of(node)} gets the taint {SICK}={value}"))
                 self._failed_starts.discard(name_of(node))
 
     def _list_marked(self) -> set[str]:
