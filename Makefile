@@ -65,6 +65,15 @@ test-long: setup-local-examples ## the tests that CI leaves out: the Debian pack
 	$(call run_tests,-m long) exit $$failed
 	$(MAKE) test-pythons
 
+.PHONY: test-release
+PART = tests/incidents tests/real
+test-release: setup-real ## the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
+	@tools/setup git:git redis-server:redis-server redis-cli:redis-tools
+	failed=0; \
+	$(if $(filter tests/incidents%,$(PART)),$(BIN)/pytest --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
+	$(if $(filter-out tests/incidents%,$(PART)),tools/test-real --file-times -m long $(filter-out tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
+	exit $$failed
+
 .PHONY: test-zones
 test-zones: setup-real ## on a real Kubernetes: replicate a database under 16 writers, lose each of its zones, and print the pauses
 	tools/test-real -s tests/e2e/test_replicate.py -k each_zone $(PYTEST_ARGS)
