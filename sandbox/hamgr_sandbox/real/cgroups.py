@@ -19,12 +19,43 @@ def tree_name(sandbox_id: str, node: str) -> str:
 def create(sandbox_id: str, node: str) -> None:
     """Create the node's empty trees; a kubelet requires its cgroup root to exist."""
     remove(sandbox_id, node)
+    if (_ROOT / "cgroup.subtree_control").exists():
+        delegate_controllers(_ROOT)
+        (_ROOT / tree_name(sandbox_id, node)).mkdir()
+        return
     for hierarchy in _list_hierarchies():
         tree = hierarchy / tree_name(sandbox_id, node)
         tree.mkdir()
         for name in ("cpuset.cpus", "cpuset.mems"):  # empty at first in cgroup v1, which admits no process
             if (hierarchy / name).exists():
                 (tree / name).write_text((hierarchy / name).read_text())
+
+
+def delegate_controllers(group: Path) -> None:
+    """Give a cgroup v2 group's controllers to its children: a kubelet refuses a cgroup root that lacks them.
+
+    Only the host's root group may do so while it has processes. In a container, they first move to a child group.
+    """
+    controllers = " ".join(f"+{name}" for name in (group / "cgroup.controllers").read_text().split())
+    is_hosts_root = not (group / "cgroup.type").exists()
+    deadline = time.monotonic() + _EMPTY_TIMEOUT_S
+    while True:
+        try:
+            if not is_hosts_root:
+                _move_processes(group, group / "init")
+            (group / "cgroup.subtree_control").write_text(controllers)
+            return
+        except OSError as error:
+            if error.errno != errno.EBUSY or time.monotonic() > deadline:  # EBUSY: a process has forked meanwhile
+                raise SandboxError(f"cannot enable the cgroup controllers of {group}: {error.strerror}") from error
+            time.sleep(0.05)
+
+
+def _move_processes(source: Path, target: Path) -> None:
+    for pid in (source / "cgroup.procs").read_text().split():
+        target.mkdir(exist_ok=True)
+        with suppress(ProcessLookupError):
+            (target / "cgroup.procs").write_text(pid)
 
 
 def thaw(sandbox_id: str, node: str = "*") -> None:
