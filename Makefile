@@ -8,12 +8,12 @@ export PATH := $(PATH):/usr/sbin:/sbin
 unexport PYTHONDONTWRITEBYTECODE
 
 SIDE_BY_SIDE = $(BIN)/pytest --dist loadfile --no-loadscope-reorder
-QUICK = -m "not (long or extended or realtime)"
-EXTENDED = -m "(extended or realtime) and not long"
+QUICK = -m "(essential or not extended) and not (long or realtime)"
+EXTENDED = -m "(extended and not essential or realtime) and not long"
 BACK_END = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 # make test runs these too; make unit leaves them out.
-SIMULATIONS = tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
+SIMULATIONS = tests/unit/setup/test_jobs.py tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
   $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
 SANDBOX_TESTS = tests/e2e tests/faults
 OTHER_TESTS = $(addprefix --ignore=,$(SANDBOX_TESTS) tests/incidents)
@@ -22,7 +22,7 @@ REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_ac
 .PHONY: help setup setup-real test-real setup-tests demo test test-extended test-long test-newest lock lint unit docs deb image screenshots manifests soak incidents clean
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 18
+	@awk -f tools/help.awk $(MAKEFILE_LIST)
 
 setup: ## install Debian packages and the virtual environment
 	@tools/setup
@@ -56,10 +56,10 @@ test: setup-tests lint ## lint, types, layers, tests
 test-extended: setup-tests ## what CI runs besides: more seeds and end-to-end stories, and tests about real time
 	$(call run_tests,$(EXTENDED)) exit $$failed
 
-test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/real: with the long ones; tests/e2e: all end-to-end tests there)
+test-real: setup-real ## tests on a real Kubernetes (REAL_TESTS=tests/e2e: all end-to-end tests there)
 	tools/test-real $(REAL_TESTS) $(PYTEST_ARGS)
 
-test-long: setup-local-examples ## the tests that CI leaves out: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
+test-long: setup-local-examples ## weekly in CI: the Debian package, two fault schedules, rare faults, further cases and seeds, newer Pythons
 	@tools/setup redis-server:redis-server pg_ctlcluster:postgresql psql:postgresql-client redis-cli:redis-tools
 	@tools/setup-servers
 	$(call run_tests,-m long) exit $$failed
@@ -67,7 +67,7 @@ test-long: setup-local-examples ## the tests that CI leaves out: the Debian pack
 
 .PHONY: test-release
 PART = tests/incidents tests/real
-test-release: setup-real ## the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
+test-release: setup-real ## weekly in CI: the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
 	@tools/setup git:git redis-server:redis-server redis-cli:redis-tools
 	failed=0; \
 	$(if $(filter tests/incidents%,$(PART)),$(BIN)/pytest --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \

@@ -18,7 +18,7 @@ os.environ["SSL_CERT_FILE"] = os.devnull
 settings.register_profile("hamgr", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("hamgr")
 pytest.register_assert_rewrite("fixtures")  # what an audit has found is to be read in its failure
-pytest_plugins = ["fixtures.etcd", "fixtures.file_times", "fixtures.selection", "fixtures.server_reports"]
+pytest_plugins = ["fixtures.etcd", "fixtures.file_times", "fixtures.server_reports"]
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

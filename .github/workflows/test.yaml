@@ -7,6 +7,10 @@ on:
   schedule:
     - cron: "0 3 * * 0"
   workflow_dispatch:
+    inputs:
+      long:
+        description: Run the weekly jobs, as before a release
+        type: boolean
 
 permissions:
   contents: read
@@ -15,11 +19,11 @@ jobs:
   make:
     name: make ${{ matrix.target }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(github.event_name == 'schedule' && '["test-long"]' || '["test", "test-extended", "test-real", "lint-workflows", "dist"]') }}
+        target: ${{ fromJSON((github.event_name == 'schedule' || inputs.long) && '["test-long", "test-release"]' || '["test", "test-extended", "test-real", "lint-workflows", "dist"]') }}
     container:
       image: debian:12
       # The sandbox needs namespaces, loop devices, and a /tmp that is no overlay.

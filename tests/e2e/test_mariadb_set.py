@@ -32,7 +32,7 @@ def stage(tmp_path_factory):
         yield made
 
 
-@pytest.mark.parametrize("name", long_but(ACTS, "host-crashed", "switchover"))
+@pytest.mark.parametrize("name", long_but(ACTS, "switchover", essential="host-crashed"))
 def test_no_acknowledged_row_is_lost(stage, name):
     number = ACTS.index(name)
     act = REPLICATED_ACTS[number]
@@ -48,7 +48,6 @@ def test_no_acknowledged_row_is_lost(stage, name):
     assert (now == before["labels"]["hamgr.io/instance"]) is stays
 
 
-@pytest.mark.extended
 @pytest.mark.skipif(IS_REAL, reason="a real Kubernetes refuses that Service")
 def test_a_service_that_selects_the_replica_is_critical_until_it_selects_the_role(stage):
     def find_exposed():
@@ -64,7 +63,6 @@ def test_a_service_that_selects_the_replica_is_critical_until_it_selects_the_rol
     stage.wait(lambda: not find_exposed(), PATIENCE_S, "the finding to go")
 
 
-@pytest.mark.extended
 def test_a_pool_whose_routing_follows_a_switchover_late_ends_up_on_the_new_primary(stage):
     stage.wait(stage.quiet, PATIENCE_S, stage.calm)
     old = stage.instance(master=True)

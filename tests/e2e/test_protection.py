@@ -43,6 +43,7 @@ def await_move(shop, old):
     return pod
 
 
+@pytest.mark.essential
 def test_a_fence_and_a_crash_appear_in_every_report(live, shop):
     before, (pod,) = shop.read_state(), shop.pods()
     assert "hamgr.io/protect" in shop.run("protect", shop.name, "--dry-run")

@@ -34,7 +34,7 @@ from hamgr.kube.services import SERVICE_NAME
 from hamgr.store import Store, StoreConfig, read_events
 from hamgr.store.requests import Requests
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.extended(reason="each test elects a leader on a real etcd")]
 
 N2 = {"metadata": {"name": "n2"}}
 
@@ -117,6 +117,7 @@ def run(store: Store) -> Iterator[Any]:
         running.stop()
 
 
+@pytest.mark.essential
 def test_a_daemon_that_is_alone_and_blind_leads_and_goes_on_leading(run: Any) -> None:
     """It used to hand over to nobody and to win again, twice a second."""
     running = run(cache=BlindCache())
@@ -195,6 +196,7 @@ def test_no_place_is_offered_to_a_daemon_that_is_blind_or_has_no_kubelet(
     wait_until(lambda: "handing_over" in [event["code"] for _, event in read_events(store)])
 
 
+@pytest.mark.essential
 def test_no_place_is_offered_while_a_host_may_have_crashed(
     run: Any, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -265,6 +267,7 @@ def test_a_blind_leader_does_not_give_way_to_a_host_that_has_just_crashed(run: A
     wait_until(lambda: not running.leads)
 
 
+@pytest.mark.essential
 def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> None:
     odd = {"locations": [{"moon": 1}]}
     store.transact(puts={"state/meta": [], "state/overrides": odd, "state/nodes/n1": "x", "members/n2": 7})
@@ -276,6 +279,7 @@ def test_odd_values_in_etcd_keep_nobody_from_leading(run: Any, store: Store) -> 
 
 
 @pytest.mark.parametrize("step", ["report.Reporter._begin", "draft.Draft.filled_in", "report.Reporter._finish"])
+@pytest.mark.essential
 def test_a_status_that_cannot_be_made_does_not_cost_the_leadership(
     step: str, run: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

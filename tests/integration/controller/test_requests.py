@@ -10,9 +10,10 @@ from fixtures.waiting import wait_until
 from hamgr.controller.requests.handlers import RequestHandlers
 from hamgr.store.requests import RequestQueue, RequestRefused, Requests
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.extended(reason="each test elects a leader on a real etcd")]
 
 
+@pytest.mark.essential
 def test_a_move_goes_there_and_clear_takes_it_back(site):
     site.whole()
     assert site.ask("move", {"resource": "db", "node": "n2", "role": "", "lifetime_s": None}) == {
@@ -46,6 +47,7 @@ def test_a_ban_runs_out(site):
     wait_until(lambda: site.status().bans == ())
 
 
+@pytest.mark.essential
 def test_standby_empties_a_node_and_applying_the_file_again_does_not_undo_it(site):
     site.whole()
     assert site.ask("standby", {"node": "n1", "on": True}) == {}
@@ -58,6 +60,7 @@ def test_standby_empties_a_node_and_applying_the_file_again_does_not_undo_it(sit
     wait_until(lambda: not next(node for node in site.status().nodes if node.name == "n1").standby)
 
 
+@pytest.mark.essential
 def test_maintenance_of_the_cluster_ends_monitoring_and_restarts_nothing(site):
     site.whole()
     assert site.ask("maintenance", {"node": "", "on": True}) == {}
@@ -79,6 +82,7 @@ def test_maintenance_of_one_node(site):
     wait_until(lambda: site.agent.where("db") in ({"n2"}, {"n3"}))
 
 
+@pytest.mark.essential
 def test_disable_stops_and_enable_starts(site):
     site.whole()
     assert site.ask("target-role", {"resource": "db", "role": "Stopped"}) == {"but": ""}
@@ -109,6 +113,7 @@ def test_a_cleanup_forgives_and_looks_again(site):
     wait_until(lambda: site.status().failcounts == () and site.status().failed == ())
 
 
+@pytest.mark.essential
 def test_fencing_a_healthy_node_moves_what_runs_there(site):
     site.whole()
     site.session.decide("n1", "wait")

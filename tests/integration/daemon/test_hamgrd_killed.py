@@ -17,7 +17,7 @@ from fixtures.etcd import EtcdServer
 from fixtures.mortal_cluster import SCENARIOS, MortalCluster, mortal_cluster
 from fixtures.mortal_daemon import NEVER
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.extended(reason="starts and kills hamgrd for each point of a fence")]
 EVERY = int(os.environ.get("HAMGR_KILL_EVERY", "0"))
 LEVEL = os.environ.get("HAMGR_KILL_LEVEL", "")
 POINT = int(os.environ.get("HAMGR_KILL_POINT", "0"))

@@ -137,7 +137,7 @@ def test_a_running_daemon_restores_its_deleted_store_and_leads_again(light, star
     assert "silent leader" not in daemon.log.read_text()
 
 
-@pytest.mark.extended
+@pytest.mark.extended(reason="restarts hamgrd for each switch")
 def test_a_cluster_switches_to_etcd_and_back(light, start, store, etcd_server, tmp_path, capsys):
     secret, file = light.open(is_daemon=False), tmp_path / "cluster.yaml"
     etcd = {"etcd": {"endpoints": [etcd_server.endpoint]}, "host-access": False}

@@ -18,7 +18,11 @@ from fixtures.waiting import wait_until
 
 from hamgr.store import Store
 
-pytestmark = [pytest.mark.etcd, pytest.mark.timeout(200)]
+pytestmark = [
+    pytest.mark.etcd,
+    pytest.mark.timeout(200),
+    pytest.mark.extended(reason="waits until hamgrd counts as stuck"),
+]
 
 # hamgrd whose loop stands still in its next round once the file is there.
 HAMGRD = """

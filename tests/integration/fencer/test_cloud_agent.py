@@ -18,7 +18,8 @@ from hamgr.kube.objects import NODE
 
 AGENT = Path(sys.executable).with_name("fence_hamgr_cloud")
 CLOUDS = {"aws": Aws, "cvm": Tencent, "native": lambda: Tencent(native=["n1"])}
-AWS, NATIVE = (pytest.param(name, marks=pytest.mark.extended) for name in ("aws", "native"))
+EXTENDED = pytest.mark.extended(reason="each call of the agent loads the cloud's SDK")
+AWS, NATIVE = (pytest.param(name, marks=EXTENDED) for name in ("aws", "native"))
 NO_KEYS = {"access_key": "", "secret_key": ""}
 
 

@@ -21,6 +21,8 @@ from hamgr.fencer.runner import Run
 from hamgr.fencer.unfence import unfence
 from hamgr.kube.objects import NODE
 
+pytestmark = pytest.mark.extended(reason="repeats a fence for each point of failure")
+
 
 class Died(BaseException):
     """SIGKILL, as far as the code under test can tell."""
@@ -113,6 +115,7 @@ def test_deaths_one_after_the_other(stage: DemoCluster, name: str) -> None:
     assert len(record.tokens) > 1
 
 
+@pytest.mark.essential
 def test_a_deposed_leader_stops_at_once_and_its_successor_ends_it(stage: DemoCluster) -> None:
     world = stage.world
     wipe(world)
@@ -140,6 +143,7 @@ def test_a_deposed_leader_stops_at_once_and_its_successor_ends_it(stage: DemoClu
 
 
 @pytest.mark.parametrize(("name", "phase"), [("volume", "delete"), ("volume", "detach"), ("node", "isolate")])
+@pytest.mark.essential
 def test_leadership_is_looked_at_again_before_each_effect(stage: DemoCluster, name: str, phase: str) -> None:
     """A leader that was deposed after it had saved a phase, and before that phase's first effect, has none."""
     world = stage.world

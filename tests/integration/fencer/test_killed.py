@@ -24,7 +24,7 @@ from fixtures.releases import install_release
 from hamgr.fencer.history import records_of
 from hamgr.store import Store, StoreConfig
 
-pytestmark = pytest.mark.etcd
+pytestmark = [pytest.mark.etcd, pytest.mark.extended(reason="starts and kills a process for each point of a fence")]
 EVERY = int(os.environ.get("HAMGR_KILL_EVERY", "40"))
 
 

@@ -12,7 +12,13 @@ from fixtures.waiting import wait_until
 from hamgr.kube.objects import POD
 from hamgr.store import members_of
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.slow, pytest.mark.timeout(200)]
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.etcd,
+    pytest.mark.slow,
+    pytest.mark.timeout(200),
+    pytest.mark.extended(reason="boots systemd in a container"),
+]
 _DROP_IN = (CHECKOUT / "systemd/hamgrd.service.d/self-fencing.conf").read_text()
 
 

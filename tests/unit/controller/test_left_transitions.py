@@ -15,6 +15,8 @@ from fixtures.stepped_world import GROUP, SET, Stepped, at_rest
 from hamgr.cib.history import set_attributes
 from hamgr.executor.ocf import Ocf
 
+pytestmark = pytest.mark.extended(reason="replays each transition once for each of its actions")
+
 MONITORS = "operations: {monitor: [{interval: 1s, role: Promoted, on-fail: block}, {interval: 2s}]}"
 BLOCKS = SET.replace("max_lag: 5s}}", f"max_lag: 5s}}, {MONITORS}}}")
 
@@ -130,6 +132,7 @@ def test_a_disk_of_a_set_is_renamed_and_no_client_notices(how: str) -> None:
         assert sorted(world.done) == ["stop disk:0", "stop disk:1"]
 
 
+@pytest.mark.essential
 def test_a_failed_master_is_stopped_first_though_its_demotion_was_on_record_and_never_begun() -> None:
     world = at_rest()
     world.fail("db:0", Ocf.FAILED_PROMOTED)
@@ -167,6 +170,7 @@ def test_no_failure_waits_for_the_probe_of_a_disk_that_nothing_uses() -> None:
     assert "demote db:0" in world.done
 
 
+@pytest.mark.essential
 def test_nobody_is_promoted_beside_a_blocked_master_whose_node_is_in_standby() -> None:
     world = at_rest(BLOCKS)
     world.fail("db:0", Ocf.FAILED_PROMOTED)

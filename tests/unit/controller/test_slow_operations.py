@@ -17,6 +17,8 @@ from hamgr.controller.requests.refusal import Refusal
 from hamgr.executor.ocf import ExecStatus, Ocf
 from hamgr.executor.operations import OpResult
 
+pytestmark = pytest.mark.extended(reason="simulates every round of a long operation")
+
 FILES = ["pair", "pair notify app", "three", "three notify reads"]
 AFTER_APP = "order: {first: app, then: a}"
 AFTER_DATABASE = "order: {first: a, then: app}"
@@ -94,6 +96,7 @@ def test_a_new_master_is_monitored_while_the_old_one_is_restarted(features: str,
 
 
 @pytest.mark.parametrize("features", FILES)
+@pytest.mark.essential
 def test_nobody_is_told_of_a_stop_before_it_has_ended(features: str) -> None:
     day = day_with(features)
     day.order("restart", resource="a")
@@ -105,6 +108,7 @@ def test_nobody_is_told_of_a_stop_before_it_has_ended(features: str) -> None:
 
 
 @pytest.mark.parametrize("features", FILES)
+@pytest.mark.essential
 def test_nobody_is_promoted_while_a_master_that_has_failed_is_being_stopped(features: str) -> None:
     day = day_with(features)
     day.sick.add(day.masters()[0])
@@ -193,6 +197,7 @@ LOOSELY = {
 
 @pytest.mark.parametrize("fault", ["gone", "node lost"])
 @pytest.mark.parametrize("tie", LOOSELY)
+@pytest.mark.essential
 def test_a_database_fails_over_while_another_one_that_it_does_not_need_is_being_stopped(tie: str, fault: str) -> None:
     places = (f"location: {{resource: {each}, node: n{n}, score: 500}}" for n, each in enumerate(("a", "b", "app"), 1))
     day = SetDay(file_with("group", "second group", "app", *LOOSELY[tie], *places))

@@ -50,6 +50,7 @@ def await_waiting_commit(master, waited_ms=300):
 
 
 @pytest.mark.parametrize("count", [pytest.param(2, marks=pytest.mark.long), 3])
+@pytest.mark.essential
 def test_an_isolated_master_acknowledges_nothing_that_its_successor_lacks(databases, count):
     servers = started(databases, count)
     old, late_monitor = servers.databases[0], servers.group(0)
@@ -82,6 +83,7 @@ def test_parting_from_a_lost_master_is_no_proof_and_ends_when_it_returns(databas
     wait_until(lambda: servers.look(1).replication.io == "Yes")
 
 
+@pytest.mark.essential
 def test_there_is_no_promotion_unless_each_precondition_holds(databases, monkeypatch):
     servers = started(databases, 3)
 
