@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from hamgr.adoption.pairing import explain_copy
-from hamgr.adoption.served_images import sketch_last_writer
+from hamgr.adoption.served_images import SERVED_IMAGES, sketch_last_writer
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.status import some_of
 from hamgr.kube.downgrades import explain_hold, find_downgrades
@@ -246,7 +246,35 @@ class Handover:
         differing = (claim for claim in self.read_claims() if annotations_of(claim).get(ANNOTATION_GIVEN_BACK) != value)
         return [Patch(PVC, name_of(claim), namespace_of(claim), body) for claim in differing]
 
-    def check_release(self) -> None:
+    def make_cleanup_patches(self) -> list[Patch]:
+        """Remove the claims' record of served images. One that stays only makes a later release stricter."""
+        body = {"metadata": {"annotations": {SERVED_IMAGES: None}}}
+        return [Patch(PVC, claim, self.workload.namespace, body) for claim in self.workload.claims]
+
+    def give_back(self) -> None:
+        """For programs written for 0.4.0."""
+        self.wait(self.find_hamgr_pod)
+        if self.workload.exists:
+            self.require_current_data()
+            self.workload.make_patch(lent=False).apply(self.kube)
+            self.wait(self.find_unready)
+        self.delete_revisions(is_adopted)
+        self.wait(self.find_finalizer)
+        for patch in self.make_cleanup_patches():
+            with suppress(Forbidden, NotFound):
+                patch.apply(self.kube)
+
+    def check_release(self, patches: Iterable[Patch] = (), *more: Right) -> None:
+        """For programs written for 0.4.0."""
+        self.require_rights(*more)
+        if self.workload.exists:
+            self.require_current_data()
+            patches = (*patches, self.workload.make_patch(lent=False))
+        for patch in patches:
+            patch.apply(self.kube, dryRun="All")
+        self.require_startable_pod()
+
+    def require_startable_pod(self) -> None:
         """Refuse if Kubernetes could not start the workload's pod."""
         if not self.workload.exists:
             return

@@ -126,7 +126,7 @@ class OfflineRelease:
                 raise AdoptionError(f"{refusal} uses its claim, but has its template from the cluster file")
         refuse_mistaken_name(self._kube, workload)
         require_sole_writer(self._kube, workload)
-        self._handover.check_release()
+        self._handover.require_startable_pod()
 
     def list_phases(self) -> list[Phase]:
         handover, workload = self._handover, self._workload

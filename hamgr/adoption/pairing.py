@@ -152,10 +152,20 @@ class Pairing:
         value = json.dumps(fields, sort_keys=True) if present else None
         return workload.make_own_patch({"metadata": {"annotations": {ANNOTATION_PAIR: value}}})
 
-    def mark_claim(self, namespace: str, number: int, marks: Obj) -> Patch:
+    def mark_claim(self, namespace: str, number: int, value: str | None) -> Patch:
+        """For programs written for 0.4.0."""
+        marks = {None: claim_marks.clear_marks(), MEMBER: claim_marks.mark_member(self.server)}
+        stale = claim_marks.mark_stale(self.server, self.claims[1 - number])
+        return self.patch_claim(namespace, number, marks.get(value, stale))
+
+    def patch_claim(self, namespace: str, number: int, marks: Obj) -> Patch:
         return Patch(PVC, self.claims[number], namespace, marks)
 
-    def give_disk(self, workload: Workload, number: int) -> Obj:
+    def give_disk(self, workload: Workload, number: int) -> Patch:
+        """For programs written for 0.4.0."""
+        return workload.make_own_patch(self.make_disk_patch(workload, number), is_strategic=True)
+
+    def make_disk_patch(self, workload: Workload, number: int) -> Obj:
         """Return the strategic patch after which the workload's own pod can serve from an instance's disk."""
         names = [each["name"] for each in workload.pod_spec["containers"]]
         known = name if (name := self.kept.get("container", "")) in names else ""
@@ -166,10 +176,12 @@ class Pairing:
             spec["volumes"] = with_own_claim(workload.pod_spec, self.claims[number])["volumes"]
         return {"spec": {"template": {"spec": spec}}}
 
-    def make_secret(self, namespace: str) -> Obj:
-        return {"apiVersion": "v1", "kind": "Secret", "metadata": self._make_metadata(namespace)}
+    def make_secret(self, password: str, namespace: str = "") -> Obj:
+        """password: empty for a step, which chooses one when it creates the Secret."""
+        data = {"stringData": {"password": password}} if password else {}
+        return {"apiVersion": "v1", "kind": "Secret", "metadata": self._make_metadata(namespace), **data}
 
-    def make_budget(self, namespace: str) -> Obj:
+    def make_budget(self, namespace: str = "") -> Obj:
         """It makes a drain wait for the switchover."""
         spec = {"minAvailable": 1, "selector": {"matchLabels": {LABEL_RESOURCE: self.server, LABEL_ROLE: ROLE_ACTIVE}}}
         metadata = self._make_metadata(namespace)
@@ -185,7 +197,8 @@ class Pairing:
         return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
     def _make_metadata(self, namespace: str) -> Obj:
-        return {"name": self.object_name, "namespace": namespace, "labels": {LABEL_MADE_FOR: self.stem}}
+        where = {"namespace": namespace} if namespace else {}
+        return {"name": self.object_name, **where, "labels": {LABEL_MADE_FOR: self.stem}}
 
     def has_part(self, resource: str) -> bool:
         """Return whether a resource or instance belongs to the set or routes to it."""

@@ -61,7 +61,7 @@ class Release:
     def check(self) -> None:
         """Refuse if hamgr would not stop its pod, or Kubernetes could not start the workload's."""
         handover, workload = self._handover, self._handover.workload
-        handover.check_release()
+        handover.require_startable_pod()
         if not self.ids:
             refuse_mistaken_name(handover.kube, workload)
             require_sole_writer(handover.kube, workload)

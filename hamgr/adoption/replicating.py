@@ -139,7 +139,9 @@ class Replication:
             elif kind is PVC:
                 yield Create(kind, self._make_claim(wishes))
             else:
-                yield Create(kind, pairing.make_budget(namespace) if kind is BUDGET else pairing.make_secret(namespace))
+                yield Create(
+                    kind, pairing.make_budget(namespace) if kind is BUDGET else pairing.make_secret("", namespace)
+                )
 
     def _require_zone(self, claim: Obj, wanted: str) -> None:
         node = annotations_of(claim).get(SELECTED_NODE)
@@ -226,7 +228,7 @@ class Replication:
         undo = None if self._has_begun else self._undo
         write = WriteFile(self._without.text, self.after.text, f"replicate {workload} -n {workload.namespace}")
         # The marks follow the revision: `unreplicate` takes marks without a history for a store that was lost.
-        marks = [pairing.mark_claim(workload.namespace, number, mark_member(pairing.server)) for number in (0, 1)]
+        marks = [pairing.patch_claim(workload.namespace, number, mark_member(pairing.server)) for number in (0, 1)]
         start: list[Step] = [
             *map(Change, marks),
             wait_until(handover, "the primary serves. If it fails, use `hamgr unreplicate`", self.pair.find_unpromoted),

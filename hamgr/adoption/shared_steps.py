@@ -7,13 +7,12 @@ from functools import partial
 
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.leader import ClusterText, Leader
-from hamgr.adoption.served_images import SERVED_IMAGES
 from hamgr.adoption.steps import Change, Do, Step, WriteFile, wait_until
 from hamgr.adoption.workload import AdoptionError, Patch, Workload
 from hamgr.api.requests import AskRest
 from hamgr.api.status import some_of
 from hamgr.clusterfile.entries import remove_entries
-from hamgr.kube.objects import PVC, STATEFUL_SET, Obj, name_of
+from hamgr.kube.objects import STATEFUL_SET, Obj, name_of
 
 
 def stop_own_pod(handover: Handover) -> list[Step]:
@@ -59,9 +58,7 @@ def give_back(handover: Handover, start: Patch) -> Iterator[Step]:
 
 def remove_leftovers(handover: Handover) -> Iterator[Step]:
     yield wait_until(handover, "hamgr has removed its finalizer from the claims", handover.find_finalizer)
-    for claim in handover.workload.claims:  # a record that stays only makes a later release stricter
-        body = {"metadata": {"annotations": {SERVED_IMAGES: None}}}
-        yield Change(Patch(PVC, claim, handover.workload.namespace, body), is_cleanup=True)
+    yield from (Change(patch, is_cleanup=True) for patch in handover.make_cleanup_patches())
 
 
 def delete_revisions(handover: Handover, revisions: Iterable[Obj], is_harmful: Callable[[Obj], bool]) -> Do:

@@ -70,7 +70,7 @@ class Unreplication:
         found = ((kind, self._pair.find(kind, pairing.object_name)) for kind in (BUDGET, SECRET))
         self._made = [(kind, obj) for kind, obj in found if obj and labels_of(obj).get(LABEL_MADE_FOR) == pairing.stem]
         self._services, self._revisions = workload.list_selecting_services(kube), handover.list_revisions()
-        self._disk = pairing.give_disk(workload, self.keep) if self._has_served else {}
+        self._disk = pairing.make_disk_patch(workload, self.keep) if self._has_served else {}
         self._single = replace(handover, workload=workload.with_claim(self.kept))
         self.damaged_tables = ""
         self._adoption = None
@@ -174,8 +174,8 @@ class Unreplication:
         yield Change(replace(pairing, survivor=self.keep if self._has_served else None).record_on(workload))
         if self.other in self.marks:
             marks = mark_stale(pairing.server, self.kept) if self._has_served else clear_marks()
-            yield Change(pairing.mark_claim(workload.namespace, 1 - self.keep, marks))
-        yield Change(pairing.mark_claim(workload.namespace, self.keep, clear_marks()))
+            yield Change(pairing.patch_claim(workload.namespace, 1 - self.keep, marks))
+        yield Change(pairing.patch_claim(workload.namespace, self.keep, clear_marks()))
         yield from (Delete(kind, obj) for kind, obj in self._made)
 
     def _start_plain(self) -> Iterator[Step]:

@@ -131,7 +131,7 @@ class Leader:
         )
         self.start_checks = self._scheduling.start_checks
         self._awaited = AwaitedResults()
-        self._device_reports = DeviceReports(fences, parts)
+        self._device_reports = DeviceReports(fences, parts.recorder, parts.now, parts.tested_devices)
         fence_results = FenceResults(parts, fences)
         self.fence_orders = FenceOrders(
             parts, fences, targets, self._in_flight, self._standby_preference.prefer_standby

@@ -60,7 +60,7 @@ def check_single_server(agent: SetAccess, ctx: ActionContext) -> ActionResult:
 
 
 def judge_pod(login: Login, spec: Obj, params: Mapping[str, str]) -> ActionResult:
-    """Find the server's port and container by asking it, and judge it as `judge_server` does. Raises ValueError."""
+    """Find the server's port and container by asking it, and judge it as `judge_settings` does. Raises ValueError."""
     session, port = _connect(login, spec)
     with session:
         version, base, data = map(str, session.rows("SELECT @@version, @@basedir, @@datadir")[0])
@@ -72,7 +72,7 @@ def judge_pod(login: Login, spec: Obj, params: Mapping[str, str]) -> ActionResul
         directory = find_data_directory(spec, server["name"])
         if why := explain_unknown_command(server) or explain_dormant_options(server, PurePosixPath(directory)):
             return ActionResult(Ocf.ERR_GENERIC, why)
-        result = judge_server(session, directory, params)
+        result = judge_settings(session, directory, params)
     found = {"sql_port": str(port)} | ({"container": server["name"]} if len(spec["containers"]) > 1 else {})
     return replace(result, attributes={**result.attributes, **found}) if result.rc is Ocf.OK else result
 
@@ -102,7 +102,14 @@ def choose_container(spec: Obj, data: PurePosixPath, port: int, named: str) -> O
     return best
 
 
-def judge_server(session: Session, data: str, params: Mapping[str, str]) -> ActionResult:
+def judge_server(session: Session, data: str, log: str) -> ActionResult:
+    """For programs written for 0.4.0."""
+    if why := why_unsupported(str(session.one("SELECT @@version"))):
+        return ActionResult(Ocf.ERR_GENERIC, why)
+    return judge_settings(session, data, {"log_bin": log})
+
+
+def judge_settings(session: Session, data: str, params: Mapping[str, str]) -> ActionResult:
     """An OK result has the warnings as its reason, and as attributes the parameters that keep the server's behavior.
 
     data, params: the data directory and the parameters that the set would use.

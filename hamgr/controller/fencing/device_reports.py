@@ -3,24 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import cast
 
 from hamgr.controller.fencing.fences import Fences
-from hamgr.controller.parts import Parts
 from hamgr.controller.state.event_recorder import EventRecorder
+from hamgr.fencer.devices.health import DeviceHealth
 
 
 class DeviceReports:
     """Used by the control thread alone."""
 
-    def __init__(self, fences: Fences, parts: Parts | EventRecorder, now: Callable[[], float] | None = None) -> None:
-        """Programs written for 0.4.0 pass a recorder and the time since the epoch instead of the parts."""
-        self._fences = fences
-        if now is None:
-            parts = cast("Parts", parts)
-            self._recorder, self._now, self._tested = parts.recorder, parts.now, parts.tested_devices
-        else:
-            self._recorder, self._now, self._tested = cast("EventRecorder", parts), now, {}
+    def __init__(
+        self,
+        fences: Fences,
+        recorder: EventRecorder,
+        now: Callable[[], float],
+        tested: dict[str, DeviceHealth] | None = None,
+    ) -> None:
+        """now: the time since the epoch. tested: is kept up to date with the devices' last tests."""
+        self._fences, self._recorder, self._now = fences, recorder, now
+        self._tested = {} if tested is None else tested
         self._sick: dict[str, str] = {}  # devices that do not work, as was told
 
     def advance(self) -> None:

@@ -7,7 +7,7 @@ from fixtures.mode_world import NAMESPACE, World
 
 from hamgr.adoption.handover import Handover
 from hamgr.adoption.pairing import ANNOTATION_COPY, MEMBER, Pairing
-from hamgr.adoption.workload import Workload
+from hamgr.adoption.workload import AdoptionError, Workload
 from hamgr.cli.adopt import Adoption
 from hamgr.cli.handover import read_configuration, render_patches
 from hamgr.cli.pair import Pair
@@ -85,3 +85,29 @@ def test_a_handover_stops_the_pod_and_marks_the_claims(world):
 def test_an_empty_store_has_an_empty_cluster_file():
     revision, _, file = read_configuration(Mock(get=lambda _: None, config=Mock(cluster="shop")))
     assert (revision, file.cluster) == (None, "shop")
+
+
+def test_a_handover_starts_the_pod_again(world):
+    make_handover(world).stop_own_pod()
+    make_handover(world).check_release([])
+    make_handover(world).give_back()
+    assert len(world.list(POD.collection(NAMESPACE)).items) == 1
+
+
+def test_a_pairing_frees_a_disk_for_the_workload(world):
+    world.order("replicate")
+    workload = make_handover(world).workload
+    pairing = Pairing.read(workload)
+    pairing.mark_claim(NAMESPACE, 0, "stale").apply(world)
+    with pytest.raises(AdoptionError, match="lacks later writes"):
+        make_handover(world).check_release([])
+    pairing.mark_claim(NAMESPACE, 1, None).apply(world)
+    pairing.give_disk(workload, 1).apply(world)
+    make_handover(world).require_current_data()
+    assert list(make_handover(world).workload.claims) == ["data-1"]
+
+
+def test_a_pairing_makes_its_objects_without_a_namespace():
+    pairing = Pairing("plain", "db", "data")
+    assert pairing.make_secret("word")["stringData"] == {"password": "word"}
+    assert pairing.make_budget()["metadata"].keys() == {"name", "labels"}

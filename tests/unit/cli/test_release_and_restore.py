@@ -66,7 +66,7 @@ def add_pod(kube, lent=""):
 
 @pytest.fixture
 def kube(monkeypatch):
-    monkeypatch.setattr(Handover, "check_release", Mock())
+    monkeypatch.setattr(Handover, "require_startable_pod", Mock())
     monkeypatch.setattr(release, "rehearse_phases", Mock())
     return FakeKube()
 
