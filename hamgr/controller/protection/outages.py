@@ -19,7 +19,7 @@ from hamgr.fencer.records import FenceRecord, Outcome
 from hamgr.kube.nodes import condition
 from hamgr.kube.objects import NODE, POD, Obj, is_terminating, name_of, namespace_of, uid_of
 from hamgr.kube.pod_events import parse_time
-from hamgr.kube.pods import ended_cleanly, is_ready, node_of
+from hamgr.kube.pods import ended_cleanly, has_run, is_ready, node_of
 from hamgr.kube.volumes import claims_of
 from hamgr.protection.catalog import Catalog
 from hamgr.protection.servers import is_probed
@@ -75,8 +75,8 @@ class Outages:
             self._journal.record_up(failover, workload, "")
         elif was_down and not failover.is_down:
             pod, own = users[min(wanted)], filter(failover.is_recent, taking)
-            is_proved = any(each.proofs or _has_released(each, wanted) for each in own)
-            is_proved = is_proved or self._have_old_pods_ended(failover, namespace_of(pod))
+            proving = [each for each in own if each.proofs or _has_released(each, wanted)]
+            is_proved = self._have_old_pods_stopped(failover, namespace_of(pod), proving)
             self._journal.record_up(failover, workload, node_of(pod), proved=is_proved, probed=is_probed(pod))
 
     def _inherit(self, failover: Failover, pods: Collection[Obj]) -> None:
@@ -111,14 +111,23 @@ class Outages:
         known = (*cache.list(POD, namespace), *cache.list_departed(POD))
         return [pod for pod in known if namespace_of(pod) == namespace and failover.claims & {*claims_of(pod)}]
 
-    def _have_old_pods_ended(self, failover: Failover, namespace: str) -> bool:
-        """Return whether kubelets have reported the end of the pod that served, and of each later one that is gone."""
+    def _have_old_pods_stopped(self, failover: Failover, namespace: str, fences: Collection[FenceRecord]) -> bool:
+        """Return whether a fence or a kubelet vouches for the pod that served, and for each later one that is gone."""
         users = self._list_known_users(failover, namespace)
-        if (first := next((pod for pod in users if uid_of(pod) == failover.old_pod[1]), None)) is None:
-            return False
         staying = {uid_of(pod) for pod in self._catalog.cache.list(POD, namespace) if not is_terminating(pod)}
-        later = (pod for pod in users if uid_of(pod) not in staying and _read_creation(pod) >= _read_creation(first))
-        return all(map(ended_cleanly, (first, *later)))
+        unproved = [pod for pod in users if uid_of(pod) not in staying and not ended_cleanly(pod)]
+        if fences:
+            since = int(min(each.started_at for each in fences))  # Kubernetes gives whole seconds
+            unproved = [pod for pod in unproved if has_run(pod) and not any(_covers(each, pod) for each in fences)]
+        elif (first := next((pod for pod in users if uid_of(pod) == failover.old_pod[1]), {})) and ended_cleanly(first):
+            since = int(_read_creation(first))
+        else:
+            return False
+        return all(_read_creation(pod) < since for pod in unproved)
+
+
+def _covers(fence: FenceRecord, pod: Obj) -> bool:
+    return fence.target.node == node_of(pod) and (not fence.ended_at or _read_creation(pod) <= fence.ended_at)
 
 
 def _read_creation(pod: Obj) -> float:

@@ -121,6 +121,20 @@ def test_the_clean_end_of_the_first_pod_proves_nothing_about_a_later_one_that_wa
     assert [each.data["proved"] for each in world.events if each.code == "workload_up"] == [False]
 
 
+@pytest.mark.parametrize("has_ended", [True, False], ids=["ended", "force-deleted"])
+def test_a_fence_proves_nothing_about_a_replacement_that_was_force_deleted(starting, has_ended):
+    starting.kube.change(POD, "db-2", metadata={"creationTimestamp": text_of(starting.time)})
+    starting.run_server("db-2", is_ready=False)
+    starting.pass_time(2)
+    if has_ended:
+        starting.kube.change(POD, "db-2", status={"phase": "Succeeded", "containerStatuses": []})
+    starting.kube.remove(POD, "db-2")
+    starting.add_pod("db", 3, "n2", {"phase": "Pending"})
+    starting.run_server("db-3")
+    starting.pass_time(0.5)
+    assert [each.data["proved"] for each in starting.events if each.code == "workload_up"] == [has_ended]
+
+
 def test_a_rollout_that_does_not_end_becomes_an_unplanned_outage_with_an_alert(world):
     world.kube.remove(POD, "db-1")
     world.place_pod(2, "n3")
@@ -373,7 +387,7 @@ def test_moves_back_off_and_end_at_their_limit_whoever_leads(world):
     for number, (node, following) in enumerate((("n3", "n2"), ("n2", "n1"), ("n1", "n3")), 1):
         cut_pod_network(world, node, f"db-{number}")
         world.pass_time(12)
-        assert number == 1 or "it has just moved it, and waits until" in world.read_status()
+        assert number == 1 or "its next attempt to move it is due at" in world.read_status()
         world.pass_time((number - 1) * 25)
         world.finish_move(number + 1, following)
         world.run_server(f"db-{number + 1}")
