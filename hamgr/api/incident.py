@@ -25,9 +25,9 @@ def text_of(at: float) -> str:
 class Step:
     """Something that happened.
 
-    kind: heard, noticed, back, failed, ordered, leader, decided, fence, proved, stopped, not stopped, not started,
-    refused, waiting, disk, starting, application, clients or ended. at_s: seconds since the incident began. who: the
-    witness, where one is known.
+    kind: heard, noticed, left, back, failed, ordered, leader, decided, fence, proved, stopped, not stopped,
+    not started, refused, waiting, disk, starting, application, clients or ended. at_s: seconds since the incident
+    began. who: the witness, where one is known.
     """
 
     at: str

@@ -311,7 +311,8 @@ def _find_end(steps: Sequence[_Happened], outages: Sequence[Outage]) -> float | 
     """Return the time of the last step, unless a node returns after everything serves again."""
     ends = [seconds(outage.until) if outage.until else inf for outage in outages if not outage.meant]
     served_at = max(ends, default=-inf)
-    aftermath = ("back", "leader") if ends else ("back",) if any(step.kind == "proved" for step in steps) else ()
+    of_nodes = ("back", "left")
+    aftermath = (*of_nodes, "leader") if ends else of_nodes if any(step.kind == "proved" for step in steps) else ()
     own = list(takewhile(lambda step: step.at <= served_at or step.kind not in aftermath, steps))
     return own[-1].at if own else None
 
@@ -531,7 +532,8 @@ def _steps(story: _Story) -> Iterator[_Happened]:
 def _node_steps(at: float, event: Event) -> Iterator[_Happened]:
     if event.level == "warning" and (heard := event.data.get("heard_at")):
         yield _Happened(heard, "heard", f"last sign of life of {event.node}", str(event.data.get("heard_by", "")))
-    yield _Happened(at, "noticed" if event.level == "warning" else "back", event.text)
+    kind = "left" if event.data.get("before") == "member" else "back"
+    yield _Happened(at, "noticed" if event.level == "warning" else kind, event.text)
 
 
 def _in_short(decision: Decision) -> Iterator[str]:

@@ -473,3 +473,14 @@ def test_mount_errors_that_have_ended_do_not_interrupt_a_silent_change_of_owners
     starting.pod_events["db-2"] = [replace(each, last_at=starting.time - 34) for each in starting.pod_events["db-2"]]
     starting.pass_time(60)
     assert starting.list_moves() == []
+
+
+def test_the_timeline_does_not_call_a_node_back_when_it_loses_its_hamgrd(world):
+    world.run_server(is_ready=False)
+    world.pass_time(2)
+    for before, now in (("member", "kubelet"), ("kubelet", "member")):
+        change = {"code": "node", "level": "info", "text": now, "data": {"before": before, "now": now}}
+        world.events.append(replace(world.events[-1], node="n3", resource="", **change))
+    (incident,) = world.list_incidents()
+    kinds = {step.text: step.kind for step in incident.steps}
+    assert (kinds["kubelet"], kinds["member"]) == ("left", "back")
