@@ -15,7 +15,7 @@ SETUP_BACK_END = $(if $(filter real,$(KUBERNETES)),setup-real,setup)
 # make test runs these too; make unit leaves them out.
 SIMULATIONS = tests/unit/setup/test_jobs.py tests/scheduler/differential tests/scheduler/test_corpus.py tests/unit/sandbox tests/unit/fencer/test_machine_world.py \
   $(wildcard $(addprefix tests/unit/controller/test_,*days*.py *simulation.py left_transitions.py fuzzed_keys.py sets.py set_and_constraints.py slow_operations.py))
-SANDBOX_TESTS = tests/e2e tests/faults
+SANDBOX_TESTS = tests/releases/test_rolling_upgrade.py tests/e2e tests/faults
 OTHER_TESTS = $(addprefix --ignore=,$(SANDBOX_TESTS) tests/incidents)
 REAL_TESTS = -m 'not long' tests/real 'tests/e2e/test_mariadb_set.py::test_no_acknowledged_row_is_lost[switchover]' tests/e2e/test_faults.py
 
@@ -70,7 +70,7 @@ PART = tests/incidents tests/real
 test-release: setup-real ## weekly in CI: the incidents, and the long tests on a real Kubernetes (PART=tests/real/test_pair.py: only these files)
 	@tools/setup git:git redis-server:redis-server redis-cli:redis-tools
 	failed=0; \
-	$(if $(filter tests/incidents%,$(PART)),$(BIN)/pytest --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
+	$(if $(filter tests/incidents%,$(PART)),$(SIDE_BY_SIDE) -n 2 --file-times $(filter tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
 	$(if $(filter-out tests/incidents%,$(PART)),tools/test-real --file-times -m long $(filter-out tests/incidents%,$(PART)) $(PYTEST_ARGS) || failed=$$?;) \
 	exit $$failed
 
