@@ -138,7 +138,8 @@ dist: setup ## the wheel, the Helm chart and the image, with checksums, in build
 	cp build/hamgr-image.tar build/dist
 	cd build/dist && sha256sum -- * > SHA256SUMS
 
-manifests: setup-tests ## config/kubernetes/hamgr.yaml from the Helm chart
+manifests: setup-tests ## the Helm chart's schema, and config/kubernetes/hamgr.yaml from the chart
+	$(BIN)/python tools/chart_schema.py
 	$(BIN)/python tools/manifests.py
 
 campaign-faults: $(SETUP_BACK_END) ## N random fault schedules on the sandbox with audits after each: about 8 s a schedule (N=20; SEED=123 replays one; SET=replicated, replicated-three or zoned-pair: on MariaDB; KUBERNETES=real)

@@ -40,8 +40,20 @@ _FORMS = (
     (re.compile(r"(IDENTIFIED\s+(?:BY|AS|USING)\s+(?:PASSWORD\s+)?)'[^']*'", re.IGNORECASE), rf"\1'{MASK}'"),
     (re.compile(r"(--[a-z-]{0,40}(?:password|passwd|token|secret)\s+)[^\s\"']+", re.IGNORECASE), rf"\1{MASK}"),
 )
+_URL = re.compile(r"""\b([a-z][a-z0-9+.-]{0,20})://([^\s"'<>]+)""", re.IGNORECASE)
+_HOST = re.compile(r"(?:[^/?#]*@)?((?:[\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d+)?)(?:[/?#]|\Z)")
 _FENCING_TOKEN = re.compile(r"\d{1,18}\Z")  # hamgr's own, the revision of the leader key, is no secret
 _NO_SECRETS = frozenset({"", "true", "false", "null", "none", "yes", "no", MASK})
+
+
+def hide_url_tokens(text: str) -> str:
+    """Cut each URL down to its scheme and host. In other schemes than HTTP, even the host may be a token."""
+
+    def shorten(url: re.Match[str]) -> str:
+        host = _HOST.match(url[2]) if url[1].lower() in ("http", "https") else None
+        return f"{url[1]}://{host[1] if host else MASK}"
+
+    return _URL.sub(shorten, text)
 
 
 def is_secret_name(name: str) -> bool:

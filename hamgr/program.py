@@ -14,7 +14,7 @@ import selectors
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import structlog
@@ -43,6 +43,7 @@ def call_program(
     timeout_s: float,
     allowed: Callable[[], None] = always,
     environment: Mapping[str, str] | None = None,
+    arguments: Sequence[str] = (),
 ) -> tuple[int, str, str]:
     """Run `program` with `text` on its standard input; its exit code, output and complaints.
 
@@ -52,7 +53,7 @@ def call_program(
     program was not over after `timeout_s` seconds and was killed with its children.
     """
     pipe = subprocess.PIPE
-    bounded = ["timeout", "--signal=KILL", f"{timeout_s + OVERTIME_S:.3f}", program]
+    bounded = ["timeout", "--signal=KILL", f"{timeout_s + OVERTIME_S:.3f}", program, *arguments]
     process = subprocess.Popen(bounded, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True, env=environment)
     until = time.monotonic() + timeout_s
     try:

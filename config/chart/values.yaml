@@ -27,6 +27,29 @@ readSecrets: true
 # A stop can erase the machine's local disks, and its node group may replace it.
 powerFence: ""
 
+# Who is notified of failovers and of lost protection (docs/alerts.md). Try it with `kubectl hamgr alert test`.
+alerts: []
+#  - {id: slack, webhook: "https://hooks.slack.com/services/T000/B000/XXXX"}
+#  - {id: wecom, webhook: secret/wecom}    # a Secret in hamgr's namespace, with the key url
+# A Secret in hamgr's namespace with ca.crt, for webhooks whose certificate is from a private authority.
+caSecret: ""
+# A ConfigMap in hamgr's namespace with the scripts that alerts name as `path`.
+alertPrograms: ""
+
+# Fencing and cluster options (docs/reference-values.md). A cluster file overrides these two values and `alerts`.
+fencing: {}
+#  timeout: 150s
+#  drivers: [other.csi.example]
+options: {}
+#  workload-recovery: report
+
+serviceAccount:
+  # For the ServiceAccount hamgrd, such as the cloud role of a fence device.
+  annotations: {}
+
+# Secrets for pulling the images, as [{name: NAME}]. Those of image.pullSecrets are used too.
+imagePullSecrets: []
+
 image:
   # Build it with `make image` or the Containerfile, and push it to a registry that your nodes reach.
   repository: hamgr
@@ -74,7 +97,7 @@ lookAtDisks: true
 nodeBootId: false
 
 # Where hamgrd runs: by default on every Linux node that is not virtual, whatever its taints. In a large cluster choose those of
-# the cluster file, and at least three: each hamgrd watches the whole cluster, and sends heartbeats to all others.
+# the cluster file, and at least three: each hamgrd watches the whole cluster, and sends heartbeats to up to 16 others.
 nodeSelector: {}
 # The profile light uses only tolerations with a key.
 tolerations:

@@ -242,7 +242,7 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/component: hamgrd
       annotations:
-        checksum/settings: 552c54f2b12380146cd5e03503a6bf5806e02d49e3961f25213ad36fa12d5e6f
+        checksum/settings: c8eae69fdd938d743870b2b52a07ec5b472096121f950207fe0bc975dde02dc1
     spec:
       serviceAccountName: hamgrd
       priorityClassName: hamgr-critical

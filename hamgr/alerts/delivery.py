@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import json
+import os
+import re
+import ssl
 import subprocess
+import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import lru_cache, partial
 from typing import Any
-from urllib.parse import urlsplit
 
 import urllib3
 from tenacity import RetryError, Retrying, retry_if_exception_type, wait_exponential
@@ -15,12 +19,19 @@ from tenacity.nap import sleep_using_event
 from tenacity.stop import stop_after_delay, stop_when_event_set
 
 from hamgr import __version__
+from hamgr.masking import hide_url_tokens
 from hamgr.program import call_program
 
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _COMPLAINT = 300  # characters of what a program says on standard error
 _ATTEMPT_S = 10.0
 _FAILED_FOR_NOW = frozenset((408, 425, 429))
+_APPRISE_START_S = 5.0
+# Without further parameters, with which the author of a cluster file could make Apprise read a local file.
+_CHAT = re.compile(
+    r"https?://(hooks\.slack(-gov)?\.com/services/[\w/]+"
+    r"|qyapi\.weixin\.qq\.com/cgi-bin/webhook/send/?\?key=[\w-]+(&debug=1)?)\Z"
+)
 
 
 class NotDelivered(Exception):
@@ -40,7 +51,7 @@ def run(program: str, variables: Mapping[str, str], timeout_s: float) -> None:
     except OSError as error:
         raise NotDelivered(f"{program} cannot be run: {error.strerror}") from None
     if code != 0:
-        told = " ".join(complaint.split())[-_COMPLAINT:]
+        told = hide_url_tokens(" ".join(complaint.split()))[-_COMPLAINT:]
         raise NotDelivered(f"{program} ended with {code}{f': {told}' if told else ''}")
 
 
@@ -49,13 +60,23 @@ class Webhooks:
 
     def __init__(self, closing: threading.Event) -> None:
         """closing: ends all further attempts."""
-        self._pool = urllib3.PoolManager(num_pools=4, retries=False)
         self._closing = closing
+        self._chat_slots = threading.Semaphore(2)  # each process counts against the memory limit of hamgrd's pod
 
-    def post(self, url: str, body: Mapping[str, Any], timeout_s: float) -> None:
-        """Post until it is taken, or the time is over; a refusal ends it at once. Raises NotDelivered."""
-        data = json.dumps(body, ensure_ascii=False).encode()
-        where = _without_secrets(url)
+    def post(self, url: str, body: Mapping[str, Any], timeout_s: float, ca: str = "") -> None:
+        """Post until it is taken, or the time is over; a refusal ends it at once. Raises NotDelivered.
+
+        ca: certificate authorities to trust beside the system's, as PEM.
+        """
+        data, where = json.dumps(body, ensure_ascii=False).encode(), hide_url_tokens(url)
+        self._repeat(partial(self._attempt, _open_pool(ca), url, where, data), where, timeout_s)
+
+    def post_chat(self, url: str, message: Mapping[str, str], timeout_s: float, ca: str = "") -> None:
+        """As `post`, in the format of the URL's service. message: as `format_chat` returns it."""
+        order, where = json.dumps({**message, "url": url, "ca": ca}), hide_url_tokens(url)
+        self._repeat(partial(self._call_apprise, order, where), where, timeout_s)
+
+    def _repeat(self, attempt: Callable[[float], None], where: str, timeout_s: float) -> None:
         attempts = Retrying(
             retry=retry_if_exception_type(_TryAgain),
             stop=stop_after_delay(timeout_s) | stop_when_event_set(self._closing),
@@ -63,15 +84,28 @@ class Webhooks:
             sleep=sleep_using_event(self._closing),
         )
         try:
-            attempts(self._attempt, url, where, data, min(timeout_s, _ATTEMPT_S))
+            attempts(attempt, min(timeout_s, _ATTEMPT_S))
         except RetryError as error:
             raise NotDelivered(f"{where} {error.last_attempt.exception()}") from None
 
-    def _attempt(self, url: str, where: str, data: bytes, timeout_s: float) -> None:
+    def _call_apprise(self, order: str, where: str, timeout_s: float) -> None:
+        arguments, limit_s = ("-P", "-m", "hamgr.alerts.apprise_call"), timeout_s + _APPRISE_START_S
+        try:
+            with self._chat_slots:
+                code, output, _ = call_program(sys.executable, order, limit_s, arguments=arguments)
+        except subprocess.TimeoutExpired:
+            raise _TryAgain(f"did not answer within {limit_s:g} s") from None
+        why = " ".join(output.split())[:_COMPLAINT] or f"got no message: Apprise ended with {code}"
+        if code == os.EX_TEMPFAIL:
+            raise _TryAgain(why)
+        if code != os.EX_OK:
+            raise NotDelivered(f"{where} {why}")
+
+    def _attempt(self, pool: urllib3.PoolManager, url: str, where: str, data: bytes, timeout_s: float) -> None:
         headers = {"Content-Type": "application/json", "User-Agent": f"hamgr/{__version__}"}
         timeout = urllib3.Timeout(total=timeout_s)
         try:
-            response = self._pool.request(
+            response = pool.request(
                 "POST", url, body=data, headers=headers, timeout=timeout, redirect=False, preload_content=False
             )
         except urllib3.exceptions.HTTPError as error:
@@ -84,10 +118,22 @@ class Webhooks:
             raise NotDelivered(f"{where} answered {response.status}")
 
 
-def _without_secrets(url: str) -> str:
-    """Scheme and host: the rest is a token, often enough."""
-    parts = urlsplit(url)
-    return f"{parts.scheme}://{parts.hostname}{f':{parts.port}' if parts.port else ''}"
+def is_chat(url: str) -> bool:
+    """Return whether the URL gets its service's own format instead of hamgr's JSON."""
+    return not url.startswith(("http://", "https://")) or _CHAT.match(url) is not None
+
+
+@lru_cache(maxsize=2)
+def _open_pool(ca: str) -> urllib3.PoolManager:
+    """Raises NotDelivered."""
+    if not ca:
+        return urllib3.PoolManager(num_pools=4, retries=False)
+    context = ssl.create_default_context()
+    try:
+        context.load_verify_locations(cadata=ca)
+    except ssl.SSLError:
+        raise NotDelivered("ca.crt (the chart's caSecret) holds no certificate in PEM format") from None
+    return urllib3.PoolManager(num_pools=4, retries=False, ssl_context=context)
 
 
 def _trouble(error: Exception, timeout_s: float) -> str:

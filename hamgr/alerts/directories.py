@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-_URL = re.compile(r"https?://[^\s/]+\S*\Z")
+_URL = re.compile(r"[a-z][a-z0-9]*://[^\s/]+\S*\Z")
 _LONGEST_URL = 4096
 
 
@@ -21,9 +21,10 @@ class NotAllowed(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Directories:
-    """The directories that hamgrd.yaml lists under `alerts`."""
+    """The directories that hamgrd.yaml lists under `alerts`. secrets: where the chart mounts Secrets, as NAME/KEY."""
 
     listed: tuple[Path, ...] = (Path("/etc/hamgr/alerts"),)
+    secrets: Path = Path("/etc/hamgr/secrets")
 
     def program(self, path: str) -> str:
         """The absolute name of an alert's program. Raises NotAllowed."""
@@ -33,10 +34,13 @@ class Directories:
         return str(found)
 
     def url(self, webhook: str) -> str:
-        """A webhook's URL, read from its file where it names one. Raises NotAllowed."""
-        if not webhook.startswith("file:"):
+        """A webhook's URL, read from its file or Secret where it names one. Raises NotAllowed."""
+        if webhook.startswith("secret/"):
+            found = self._find_secret(*webhook.split("/")[1:])
+        elif webhook.startswith("file:"):
+            found = self._find(webhook.removeprefix("file:"))
+        else:
             return webhook
-        found = self._find(webhook.removeprefix("file:"))
         try:
             with found.open(encoding="utf-8") as file:
                 url = file.read(_LONGEST_URL).strip()
@@ -46,6 +50,22 @@ class Directories:
         if not _URL.match(url):
             raise NotAllowed(f"{found} holds no URL: write https://HOST/... into it, and nothing else")
         return url
+
+    def read_ca(self) -> str:
+        """Return the private certificate authorities of webhooks, as PEM; "" if there are none. Raises NotAllowed."""
+        files = [directory / "ca.crt" for directory in self.listed]
+        try:
+            return "\n".join(file.read_text("ascii", "ignore") for file in files if os.path.isfile(file))
+        except OSError as error:
+            raise NotAllowed(f"{error.filename} cannot be read: {error.strerror}") from None
+
+    def _find_secret(self, name: str, key: str = "url") -> Path:
+        if not (found := self.secrets / name / key).is_file():
+            raise NotAllowed(
+                f"the Secret {name} with the key {key} is not mounted. It must exist in hamgr's namespace, and the "
+                "chart's value `alerts` must name it. A new Secret takes up to two minutes to arrive"
+            )
+        return found
 
     def _find(self, path: str) -> Path:
         """A file in one of the directories itself; links in them are root's to set."""

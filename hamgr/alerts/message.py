@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any
@@ -15,6 +15,12 @@ from hamgr.executor.ocf import ExecStatus, Ocf, rc_text, status_text
 SCHEMA = 1
 """Of a webhook's body: rises when a key changes its meaning."""
 
+PROTECTION, TEST = "protection", "test"
+"""Codes of events that are made for alerts alone, and the kinds of their messages."""
+
+CHAT_BYTES = 1800
+"""Of one chat message without its title. WeCom takes 2048."""
+
 _LONGEST = 32_000  # characters of a variable; Linux takes 128 KiB of one
 _SELECTED_BY = {"node": "nodes", "fencing": "fencing", "resource": "resources", "attribute": "attributes"}
 _PRESENT = ("member", "kubelet")
@@ -23,8 +29,8 @@ _FRACTION = re.compile(r"%(0?\d*)N")
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """One thing that alerts tell of. kind: node, fencing, resource or attribute. facts: by the names of Pacemaker's
-    variables, without CRM_alert_."""
+    """One thing that alerts tell of. kind: node, fencing, resource, attribute, protection or test. facts: by the
+    names of Pacemaker's variables, without CRM_alert_."""
 
     event: Event
     kind: str
@@ -33,13 +39,15 @@ class Message:
     @property
     def selected_by(self) -> str:
         """The word in an alert's `select` that is about it."""
-        return _SELECTED_BY[self.kind]
+        return _SELECTED_BY.get(self.kind, self.kind)
 
 
 def message_of(event: Event) -> Message | None:
     """What alerts tell of a recorded event; None: nobody is alerted of it."""
     if event.code in (WORKLOAD_DOWN, WORKLOAD_UP) or (event.code == WORKLOAD_STEP and event.data.get("unasked")):
         return _describe_workload(event)
+    if event.code == PROTECTION:
+        return Message(event, PROTECTION, {"rsc": event.resource, "desc": event.text, **event.data})
     tell = {"node": _node, "fence": _fence, "operation": _operation, "attribute": _attribute}.get(event.code)
     return None if tell is None else tell(event)
 
@@ -48,6 +56,8 @@ def _node(event: Event) -> Message | None:
     before, now = event.data.get("before"), event.data.get("now")
     if before in _PRESENT and now in _PRESENT:  # its hamgrd alone has come or gone; it takes part all the while
         return None
+    if now == "kubelet" and before in ("lost", "fenced"):  # its hamgrd follows soon, and that is not sent
+        event = replace(event, text=f"node {event.node} is back")
     state = "member" if now in _PRESENT else "lost"
     return Message(event, "node", {"node": event.node, "nodeid": event.node, "desc": state})
 
@@ -160,3 +170,22 @@ def body(
         "sender": sender,
         "sequence": sequence,
     }
+
+
+# --- for chat services -----------------------------------------------------------------------------------------------
+
+
+def format_line(message: Message) -> str:
+    """Return a message as one line of a chat message."""
+    event = message.event
+    line = f"{event.at[11:19]} UTC {'' if event.level == 'info' else event.level.upper() + ': '}{event.text}\n"
+    return (
+        line if len(line.encode()) <= CHAT_BYTES else line.encode()[: CHAT_BYTES - 4].decode(errors="ignore") + "...\n"
+    )
+
+
+def format_chat(messages: Sequence[Message], cluster: str) -> dict[str, str]:
+    """Return the title, text and level of one chat message for all of these."""
+    levels = {each.event.level for each in messages}
+    level = next((each for each in ("error", "warning") if each in levels), "info")
+    return {"title": f"hamgr, cluster {cluster}", "text": "".join(map(format_line, messages)).strip(), "level": level}

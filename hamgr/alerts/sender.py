@@ -9,23 +9,27 @@ from __future__ import annotations
 import itertools
 import threading
 import time
+import traceback
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from math import inf
 
 import structlog
 
-from hamgr.alerts.delivery import NotDelivered, Webhooks, run
+from hamgr.alerts.delivery import NotDelivered, Webhooks, is_chat, run
 from hamgr.alerts.directories import Directories, NotAllowed
-from hamgr.alerts.message import Message, body, environment, message_of
+from hamgr.alerts.message import CHAT_BYTES, TEST, Message, body, environment, format_chat, format_line, message_of
 from hamgr.api.events import Event
+from hamgr.api.incident import text_of
+from hamgr.api.requests import AlertResult
 from hamgr.cib import durations
 from hamgr.cib.booleans import is_true
 from hamgr.cib.model import Alert, AlertRecipient
 from hamgr.cib.options import ALERT
 from hamgr.cib.rules import Context, values
+from hamgr.masking import hide_url_tokens
 
 KEPT = 100
 """Messages that may wait for one recipient."""
@@ -34,13 +38,14 @@ OUTCOMES = ("delivered", "failed", "dropped")
 """What becomes of a message; dropped: too many waited."""
 
 _TOLD_FOR_S = 600.0  # for which an alert that did not arrive is worth a warning: the next one may come much later
+_GATHER_S = 3.0  # a chat message waits for further events: WeCom takes 20 messages a minute
 _NOBODY = AlertRecipient("", "")
 
 log = structlog.get_logger(__name__)
 
 
 class AlertSender:
-    """Thread-safe. Nothing but `close` waits for anybody, and nothing raises."""
+    """Thread-safe. Nothing but `close` and `send_test` waits for anybody, and nothing raises."""
 
     def __init__(
         self,
@@ -82,6 +87,38 @@ class AlertSender:
             for channel in self._channels.values():
                 channel.take(message, number)
 
+    def send_test(self, alert: str, by: str, patience_s: float) -> list[AlertResult]:
+        """Queue a test message for one alert, or for all if that is "", and wait for each recipient's result."""
+        text = f"Test message from hamgr on {self.node}, requested by {by}. No action is needed"
+        message = Message(
+            Event(text_of(self.now()), TEST, text, node=self.node), TEST, {"node": self.node, "desc": text}
+        )
+        with self._lock:
+            number = next(self._numbers)
+            sent = {
+                key: each.enqueue(message, number) for key, each in self._channels.items() if alert in ("", key[0].id)
+            }
+        deadline = time.monotonic() + patience_s
+        for delivery in sent.values():
+            delivery.ended.wait(max(0.0, deadline - time.monotonic()))
+        return [AlertResult(entry.id, hide_url_tokens(to.value), *each.result) for (entry, to), each in sent.items()]
+
+    def list_alerts(self) -> list[str]:
+        """Return the ids of the configured alerts."""
+        with self._lock:
+            return sorted({alert.id for alert, _ in self._channels})
+
+    def is_selected(self, word: str) -> bool:
+        """Return whether an alert has this word in its `select`."""
+        with self._lock:
+            return any(word in alert.select for alert, _ in self._channels)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether every message so far was delivered or given up."""
+        with self._lock:
+            return all(each.last is None or each.last.ended.is_set() for each in self._channels.values())
+
     def troubles(self) -> Iterator[str]:
         """What keeps alerts from being delivered, or did so a moment ago, as sentences."""
         with self._lock:
@@ -108,8 +145,7 @@ class AlertSender:
 
     def counts(self) -> Mapping[tuple[str, str], int]:
         """How many messages had which outcome, by alert and outcome; 0 where there were none yet."""
-        with self._lock:
-            alerts = {alert.id for alert, _ in self._channels}
+        alerts = self.list_alerts()
         with self._counting:
             return {(alert, outcome): 0 for alert in alerts for outcome in OUTCOMES} | self._counts
 
@@ -124,16 +160,27 @@ class _Settings:
     params: Mapping[str, str]
 
 
+@dataclass(slots=True)
+class _Delivery:
+    """One message on its way to one recipient. result: the outcome and its reason, as in `AlertResult`."""
+
+    message: Message
+    number: int
+    result: tuple[str, str] = ("pending", "it is still queued or being sent")
+    ended: threading.Event = field(default_factory=threading.Event)
+
+
 class _Channel:
     """One recipient of one alert, with the thread that serves it."""
 
     def __init__(self, sender: AlertSender, alert: Alert, recipient: AlertRecipient) -> None:
         self.trouble = ""
         self.trouble_until = 0.0  # seconds since the epoch
+        self.last: _Delivery | None = None
         self._sender = sender
         self._alert = alert
         self._recipient = recipient
-        self._waiting: deque[tuple[Message, int]] = deque(maxlen=KEPT)
+        self._waiting: deque[_Delivery] = deque()
         self._changed = threading.Condition()
         self._ended = False
         self._thread = threading.Thread(target=self._serve, name=f"alert {alert.id}", daemon=True)
@@ -146,11 +193,17 @@ class _Channel:
         name = message.facts.get("attribute_name")
         if name is not None and self._alert.attributes and name not in self._alert.attributes:
             return
+        self.enqueue(message, number)
+
+    def enqueue(self, message: Message, number: int) -> _Delivery:
+        """Queue a message, whatever the alert selects."""
         with self._changed:
             if len(self._waiting) == KEPT:
-                self._sender.count(self._alert.id, "dropped")
-            self._waiting.append((message, number))
+                self._finish([self._waiting.popleft()], "dropped", "too many messages were waiting")
+            self.last = _Delivery(message, number)
+            self._waiting.append(self.last)
             self._changed.notify()
+            return self.last
 
     def end(self) -> None:
         """Send what waits, then no more."""
@@ -163,45 +216,64 @@ class _Channel:
         self._thread.join(max(0.0, patience_s))
 
     def _serve(self) -> None:
-        self._goes_well(self._look)  # a program that is missing is known before it is needed
+        self._try(self._look)  # a program that is missing is known before it is needed
         while True:
             waiting = self._next()
             if waiting is not None:
-                if not self._goes_well(partial(self._deliver, *waiting)):
-                    self._sender.count(self._alert.id, "failed")
+                batch = [waiting]
+                if why := self._try(partial(self._deliver, batch)):
+                    self._finish(batch, "failed", why)
             elif self._ended:
                 return
             else:
-                self._goes_well(self._look)  # somebody may have installed it
+                self._try(self._look)  # somebody may have installed it
 
-    def _next(self) -> tuple[Message, int] | None:
+    def _next(self) -> _Delivery | None:
         """What waits longest; None: nothing does, and nothing more comes, or it is time to look for the program."""
         with self._changed:
             patience_s = self._sender.look_again_s if self.trouble and self.trouble_until == inf else None
             self._changed.wait_for(lambda: self._waiting or self._ended, patience_s)
             return self._waiting.popleft() if self._waiting else None
 
-    def _goes_well(self, step: Callable[[], None]) -> bool:
-        """Whatever goes wrong with one alert, the next one is tried."""
+    def _gather(self, room: int) -> list[_Delivery]:
+        """Wait a moment, and take the next messages whose lines fit into so many bytes."""
+        taken = []
+        with self._changed:
+            self._changed.wait_for(lambda: self._ended, _GATHER_S)
+            while self._waiting and (room := room - len(format_line(self._waiting[0].message).encode())) >= 0:
+                taken.append(self._waiting.popleft())
+        return taken
+
+    def _finish(self, batch: Iterable[_Delivery], outcome: str, why: str = "") -> None:
+        for delivery in batch:
+            if outcome in OUTCOMES:
+                self._sender.count(self._alert.id, outcome)
+            delivery.result = outcome, why
+            delivery.ended.set()
+
+    def _try(self, step: Callable[[], None]) -> str:
+        """Return why the step failed, or "". Whatever goes wrong with one alert, the next one is tried."""
         try:
             step()
         except NotAllowed as error:
-            self._note(str(error), inf)
+            why, until = str(error), inf
         except NotDelivered as error:
-            self._note(str(error), self._sender.now() + _TOLD_FOR_S)
-        except Exception as error:
-            log.exception("alert_failed", alert=self._alert.id)
-            self._note(f"{type(error).__name__}: {error}", self._sender.now() + _TOLD_FOR_S)
+            why, until = str(error), self._sender.now() + _TOLD_FOR_S
+        except Exception as error:  # noqa: BLE001 - logged with its traceback, but without tokens
+            log.error("alert_failed", alert=self._alert.id, exception=hide_url_tokens(traceback.format_exc()))
+            why, until = hide_url_tokens(f"{type(error).__name__}: {error}"), self._sender.now() + _TOLD_FOR_S
         else:
             self.trouble = ""
-            return True
-        return False
+            return ""
+        self._note(why, until)
+        return why
 
     def _note(self, why: str, until: float) -> None:
-        whom = f" to {self._recipient.value}" if self._recipient.value else ""
+        recipient = hide_url_tokens(self._recipient.value)
+        whom = f" to {recipient}" if recipient else ""
         told = f"{self._sender.node} cannot deliver alert {self._alert.id}{whom}: {why}"
         if until < inf or told != self.trouble:
-            log.warning("alert_not_delivered", alert=self._alert.id, recipient=self._recipient.value, why=why)
+            log.warning("alert_not_delivered", alert=self._alert.id, recipient=recipient, why=why)
         self.trouble_until, self.trouble = until, told
 
     def _look(self) -> None:
@@ -226,13 +298,19 @@ class _Channel:
             params=values(alert.params, context) | values(recipient.params, context),
         )
 
-    def _deliver(self, message: Message, number: int) -> None:
-        """Raises NotAllowed, NotDelivered."""
+    def _deliver(self, batch: list[_Delivery]) -> None:
+        """Send the batch's one message. For a chat, add those that follow it. Raises NotAllowed, NotDelivered."""
+        message, number = batch[0].message, batch[0].number
         alert, sender, settings = self._alert, self._sender, self._settings()
         if not settings.enabled:
+            self._finish(batch, "disabled")
             return
-        if alert.webhook:
-            url = sender.directories.url(alert.webhook)
+        url = sender.directories.url(alert.webhook)
+        if url and is_chat(url):
+            batch += self._gather(CHAT_BYTES - len(format_line(message).encode()))
+            chat = format_chat([each.message for each in batch], sender.cluster)
+            sender.webhooks.post_chat(url, chat, settings.timeout_s, sender.directories.read_ca())
+        elif url:
             told = body(
                 message,
                 cluster=sender.cluster,
@@ -242,7 +320,7 @@ class _Channel:
                 sequence=number,
                 params=settings.params,
             )
-            sender.webhooks.post(url, told, settings.timeout_s)
+            sender.webhooks.post(url, told, settings.timeout_s, sender.directories.read_ca())
         else:
             program = sender.directories.program(alert.path)
             variables = environment(
@@ -254,4 +332,4 @@ class _Channel:
                 params=settings.params,
             )
             run(program, variables, settings.timeout_s)
-        sender.count(alert.id, "delivered")
+        self._finish(batch, "delivered")

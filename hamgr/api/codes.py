@@ -118,7 +118,7 @@ _NO_OBSTACLES = {
     # Where one of these stops a failover, an obstacle says so, such as `unfenceable` or `no-second-node`.
     **_declare(WARNING, YES, "etcd-member-down fence-device fence-failed machine-not-started no-self-fence"),
     **_declare(WARNING, YES, "kept-off node-barred node-leaving node-offline node-pending node-standby-onfail"),
-    **_declare(WARNING, YES, "node-sick node-tainted zone-lost"),
+    **_declare(WARNING, YES, "node-sick node-tainted preset-invalid zone-lost"),
     # It is down or failing where it is, which does not keep it from leaving a dead node.
     **_declare(CRITICAL, YES, "resource-degraded resource-down resource-gone resource-multiply-active"),
     **_declare(WARNING, YES, "failed-action resource-ailing resource-disabled resource-failed resource-orphaned"),

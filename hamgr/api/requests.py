@@ -183,6 +183,24 @@ class DeviceTest:
 
 
 @dataclass(frozen=True, slots=True)
+class AlertResult:
+    """outcome: delivered, failed, dropped, disabled, invalid, or pending if the leader has stopped waiting."""
+
+    alert: str
+    recipient: str
+    outcome: str
+    why: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class AlertResults:
+    """sender: the leader's node."""
+
+    sender: str
+    results: tuple[AlertResult, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Removed:
     """What was taken off the node, as people call it."""
 
@@ -411,6 +429,17 @@ class AskDevice(Request[DeviceTest]):
     only_asks = True
     answer = DeviceTest
     device: str
+
+
+@dataclass(frozen=True, slots=True)
+class SendTestAlert(Request[AlertResults]):
+    """Sends a test message to one alert, or to all."""
+
+    kind = "alert-test"
+    only_asks = True
+    answer = AlertResults
+    patience_s = 60.0
+    alert: str = ""
 
 
 @dataclass(frozen=True, slots=True)

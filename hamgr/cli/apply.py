@@ -46,7 +46,8 @@ def verify(ctx: click.Context, file: Path, ask_agents: bool, ask_cluster: bool, 
     for note in (*asked, *notes(cluster_file)):
         click.echo(note, err=True)
     count = len(cluster_file.section.resources)
-    click.echo(f"{name_of(file)}: valid (cluster {cluster_file.cluster}, {count} resource{'' if count == 1 else 's'})")
+    cluster = f"cluster {cluster_file.cluster}" if cluster_file.cluster else "any cluster"
+    click.echo(f"{name_of(file)}: valid ({cluster}, {count} resource{'' if count == 1 else 's'})")
     if show:
         from hamgr.cli.render.config import render_cib
 

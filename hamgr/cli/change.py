@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
@@ -25,6 +25,7 @@ from hamgr.cli.waiting import until_rest
 from hamgr.cluster.light_profile import find_unsupported, warn_about_sets
 from hamgr.cluster.runnable import find_unrunnable
 from hamgr.clusterfile.load import ClusterFile
+from hamgr.clusterfile.naming import add_cluster_name
 from hamgr.planner.preview import Foresight
 from hamgr.planner.snapshot import Snapshot
 from hamgr.store.revisions import Revision, current
@@ -119,8 +120,18 @@ def check_file(change: Change) -> ClusterFile:
     return cluster_file
 
 
+def _name_cluster(change: Change, store: Store) -> Change:
+    """Return the change as it is stored. It is checked first, so that errors name the lines that the user wrote."""
+    return (
+        change
+        if check_file(change).cluster
+        else replace(change, text=add_cluster_name(change.text, store.config.cluster))
+    )
+
+
 def preview(store: Store, change: Change) -> Preview:
     """Check a change, and ask the scheduler about it. Raises CommandError."""
+    change = _name_cluster(change, store)
     cluster_file = check_file(change)
     require_name(cluster_file, store)
     if store.config.in_kubernetes and (unsupported := find_unsupported(cluster_file)):
@@ -144,6 +155,7 @@ def preview(store: Store, change: Change) -> Preview:
 def put_in_force(store: Store, change: Change, *, yes: bool, output: str = TEXT, wait_s: float | None = None) -> int:
     """Show a change, ask before anything that runs is interrupted, and apply it. Raises CommandError, click's Abort."""
     require_ours(store)
+    change = _name_cluster(change, store)
     found = preview(store, change)
     before, cluster_file = found.before, found.cluster_file
     if output == TEXT and (text := found.text()):

@@ -53,6 +53,12 @@ def _pods(store: Store) -> Iterator[str]:
     return read_live(store).pods()
 
 
+def _alerts(store: Store) -> Iterable[str]:
+    from hamgr.cli.live import read_live
+
+    return (alert.id for alert in read_live(store).cluster_file.to_cib().alerts)
+
+
 def _devices(store: Store) -> Iterable[str]:
     from hamgr.cli.live import read_live
 
@@ -85,6 +91,7 @@ POD_OR_NODE = _names(lambda store: chain(_nodes(published(store)), _pods(store))
 TICKET = _in_status(lambda doc: (ticket.id for ticket in doc.tickets))
 ATTRIBUTE = _in_status(lambda doc: (name for node in doc.nodes for name in node.attributes))
 DEVICE = _names(_devices)
+ALERT = _names(_alerts)
 REVISION = _names(_revisions)
 AGENT = _complete(_agents)
 OPTION = _complete(_options)

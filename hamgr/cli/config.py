@@ -16,6 +16,7 @@ from hamgr.cli.change import Change, difference, marked, preview, put_in_force
 from hamgr.cli.cluster_file import name_of, parse_cluster_file, read_text
 from hamgr.cli.completion import RESOURCE, REVISION
 from hamgr.cli.connection import open_store, target
+from hamgr.cli.effective import effective
 from hamgr.cli.exits import CommandError
 from hamgr.cli.output import TEXT, as_document, output_option
 from hamgr.cli.render.table import table
@@ -32,6 +33,9 @@ _KINDS = {"param": "params", "meta": "meta", "op": "operations"}
 @click.group()
 def config() -> None:
     """Show and change the current cluster file; every change is previewed first."""
+
+
+config.add_command(effective)
 
 
 @config.command()
@@ -108,7 +112,7 @@ def diff(ctx: click.Context, /, other: Path | None, file: Path | None, output: s
         return Exit.OK
     if found.before is None:
         click.echo("no cluster file was applied yet")
-    elif found.before.text == change.text:
+    elif not found.difference:
         click.echo(f"cluster {found.cluster_file.cluster}: no difference")
     else:
         click.echo(found.text())

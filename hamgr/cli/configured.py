@@ -24,10 +24,12 @@ from hamgr.cib.model import (
 from hamgr.cib.options import CLONE, CLUSTER, GROUP, PRIMITIVE, Option, find
 from hamgr.cib.scores import INFINITY
 from hamgr.cluster.tree import tree
+from hamgr.clusterfile.presets import OPTIONS_ID
 from hamgr.clusterfile.rules import render_rule
 from hamgr.planner.placement.node_bans import is_ours
 
 ORDERED, FILE, BUILT_IN = "ordered", "cluster file", "default"
+PRESET = "Helm values"
 _FIRST_OPTIONS = "cib-bootstrap-options"
 _HAMGRS_SETS = ("hamgr-",)
 _HAMGRS_OWN = "hamgr"
@@ -117,6 +119,8 @@ def _in_order(sets: tuple[NvSet, ...], now: int, first: str) -> Iterator[NvSet]:
 
 
 def _origin(nvset: NvSet, origin: str) -> str:
+    if nvset.id == OPTIONS_ID:
+        return PRESET
     if nvset.score >= INFINITY:
         return ORDERED
     return BUILT_IN if nvset.id.startswith(_HAMGRS_SETS) else origin

@@ -23,7 +23,8 @@ from hamgr.cluster.footprint import holdings_of, holds_disk
 from hamgr.cluster.overrides import Overrides
 from hamgr.cluster.state import STATE, ClusterState, recorded
 from hamgr.cluster.tree import Configured, primitives, tree
-from hamgr.clusterfile.load import ClusterFile
+from hamgr.clusterfile.load import ClusterFile, ConfigError
+from hamgr.clusterfile.preset_reader import read_published
 from hamgr.kube.objects import pod_name
 from hamgr.planner.node_set import select_nodes
 from hamgr.planner.placement.assembly import Assembler
@@ -69,7 +70,9 @@ class Live:
     def foresee(self, cluster_file: ClusterFile | None = None, overrides: Overrides | None = None) -> Foresight:
         """What would happen with another cluster file or other overrides; without either, what happens now."""
         snapshot = self.snapshot.with_overrides(overrides or self.overrides)
-        return foresee(snapshot if cluster_file is None else snapshot.with_file(cluster_file))
+        if cluster_file is not None:
+            snapshot = snapshot.with_file(cluster_file.with_presets(self.cluster_file.presets))
+        return foresee(snapshot)
 
     def obstacle(self, resource: str, node: str, overrides: Overrides) -> str:
         """Why a resource would not be on a node with these overrides; empty: it would be."""
@@ -153,6 +156,16 @@ class Live:
             raise CommandError(unknown("node", name, known), Exit.NO_HOST)
 
 
+def add_presets(file: ClusterFile, status: StatusDoc) -> ClusterFile:
+    """Return the file with the presets of the leader. Raises CommandError."""
+    try:
+        return file.with_presets(read_published(status.presets)) if status.presets else file
+    except ConfigError as error:
+        raise CommandError(
+            f"upgrade this command, which cannot read the leader's presets: {error}", Exit.CONFIG
+        ) from None
+
+
 def read_live(store: Store) -> Live:
     """Read the running cluster. Raises CommandError, StoreUnavailable."""
     applied, leader, snapshot = store.get(CONFIG), store.get("leader"), store.read(STATE)
@@ -165,5 +178,5 @@ def read_live(store: Store) -> Live:
     dc = str(leader.value.get("node", "")) if leader is not None and isinstance(leader.value, dict) else ""
     state = recorded(snapshot)
     activity = read_activity(store, state.records)
-    cluster_file = select_nodes(cluster_file, state.records, activity.inventory)
+    cluster_file = select_nodes(add_presets(cluster_file, status), state.records, activity.inventory)
     return Live(document, cluster_file, state, dc, int(time.time()), status, activity)

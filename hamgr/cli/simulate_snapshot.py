@@ -30,7 +30,7 @@ def read_live_snapshot(config: str, with_file: str) -> tuple[Snapshot, ClusterFi
         store.close()
     if not with_file:
         return live.snapshot, live.cluster_file
-    file = read_cluster_file(Path(with_file))[0]
+    file = read_cluster_file(Path(with_file))[0].with_presets(live.cluster_file.presets)
     return live.snapshot.with_file(file), file
 
 

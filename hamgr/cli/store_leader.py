@@ -48,7 +48,7 @@ class StoreLeader:
         return ClusterText(text, read_valid(text, "the cluster file"), revision is not None)
 
     def read_text(self, revision: revisions.Revision | None) -> str:
-        return revision.text if revision else f'cluster: "{self.cluster}"\nfencing:\n  levels: [volume]\n'
+        return revision.text if revision else f'cluster: "{self.cluster}"\n'
 
     def check_file(self, text: str, name: str) -> ClusterText:
         return ClusterText(text, check_file(Change(text, name)))

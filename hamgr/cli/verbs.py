@@ -26,6 +26,7 @@ VERBS: dict[str, tuple[str, str, str]] = {
     "set": ("hamgr.cli.config", "set_", "Change one value of a resource in the cluster file."),
     "verify": ("hamgr.cli.apply", "verify", "Check a cluster file without changing anything."),
     "import": ("hamgr.cli.import_", "import_", "Turn a Pacemaker configuration into a cluster file."),
+    "alert": ("hamgr.cli.alert", "alert", "Send a test message to Slack, WeCom and other alerts."),
     "events": ("hamgr.cli.events", "events", "Show what the cluster decided and why."),
     "why": ("hamgr.cli.why", "why", "Explain a workload's failover or a resource's placement."),
     "locate": ("hamgr.cli.why", "locate", "Show on which nodes a resource runs."),
@@ -69,7 +70,7 @@ TASKS = {
     "Control resources": "move switchover restart enable disable ban clear manage unmanage ticket",
     "Maintain nodes": "advise drain standby unstandby maintenance attribute",
     "Recover": "cleanup refresh failcount reseed use-disk forget-set unfence untaint",
-    "Install, test and debug": "version setup post-render sandbox trace debug",
+    "Install, test and debug": "version setup alert post-render sandbox trace debug",
 }
 """The sections of `hamgr --help`. Verbs that are not named here come last."""
 

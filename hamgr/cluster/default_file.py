@@ -5,4 +5,4 @@ from __future__ import annotations
 
 def make_default_text(cluster: str) -> str:
     """A missing file is no decision to stop the resources that may still be on record."""
-    return f'cluster: "{cluster}"\noptions:\n  stop-removed-resources: false\nfencing:\n  levels: [volume]\n'
+    return f'cluster: "{cluster}"\noptions:\n  stop-removed-resources: false\n'

@@ -18,7 +18,7 @@ PARAMETER = re.compile(r"[a-z][a-z0-9_]*\Z")
 linker or an interpreter run something else (BASH_ENV, LD_PRELOAD, PATH, PERL5OPT) have capitals."""
 
 _PROGRAM = re.compile(r"(/[^\0]*)?[^/\0]+\Z")
-_WEBHOOK = re.compile(r"(https?://[^\s/]+\S*|file:/[^\0]+)\Z")
+_WEBHOOK = re.compile(r"(https?://[^\s/]+\S*|file:/[^\0]+|secret/[a-z0-9][-.a-z0-9]*(/\w[-.\w]*)?)\Z")
 
 
 def _parameters(sets: Any) -> Any:
@@ -32,7 +32,7 @@ def _parameters(sets: Any) -> Any:
     return sets
 
 
-Kind = Literal["nodes", "fencing", "resources", "attributes"]
+Kind = Literal["nodes", "fencing", "resources", "protection", "attributes"]
 Parameters = Annotated[ValueSets, AfterValidator(_parameters)]
 AlertMeta = Annotated[ValueSets, AfterValidator(checked_names(ALERT_META, "meta-attribute of alerts"))]
 
@@ -56,8 +56,8 @@ class AlertEntry(Section):
     id: Id
     description: str | None = None
     path: str | None = None  # a name in one of the directories that hamgrd.yaml lists, or an absolute one there
-    webhook: str | None = None  # a URL, or file:/PATH of a file there with it
-    select: Annotated[tuple[Kind, ...], Field(min_length=1)] = ("nodes", "fencing", "resources")
+    webhook: str | None = None  # a URL, file:/PATH of a file there with it, or secret/NAME[/KEY]
+    select: Annotated[tuple[Kind, ...], Field(min_length=1)] = ("nodes", "fencing", "resources", "protection")
     select_attributes: tuple[str, ...] = ()  # these node attributes alone; says that attributes are selected
     recipients: tuple[Annotated[RecipientEntry, BeforeValidator(_recipient)], ...] = ()
     params: Parameters = ()
@@ -71,7 +71,7 @@ class AlertEntry(Section):
         if self.path is not None and not _PROGRAM.match(self.path):
             problems.append((("path",), f"'{self.path}' is not a program: write its name, or an absolute path"))
         if self.webhook is not None and not _WEBHOOK.match(self.webhook):
-            problems.append((("webhook",), "write https://HOST/..., or file:/PATH of a file that holds such a URL"))
+            problems.append((("webhook",), "write https://HOST/..., or secret/NAME or file:/PATH that holds the URL"))
         raise_all("AlertEntry", problems)
         return self
 

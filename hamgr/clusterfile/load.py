@@ -15,6 +15,7 @@ from hamgr.clusterfile.build.build import build_cib
 from hamgr.clusterfile.complaints import validated
 from hamgr.clusterfile.dump import dump_section
 from hamgr.clusterfile.fencing import Fencing, with_timeout
+from hamgr.clusterfile.presets import Presets
 from hamgr.clusterfile.schema import ClusterSection
 from hamgr.clusterfile.selector import NodeSelector
 from hamgr.clusterfile.source import ConfigError, Path, Problem, Source, read_yaml
@@ -31,6 +32,7 @@ class ClusterFile:
     section: ClusterSection
     agents: Mapping[str, AgentSpec] = field(default_factory=dict)
     selected: tuple[str, ...] = ()  # the current nodes of a file that lists none
+    presets: Presets = field(default_factory=Presets)
 
     @property
     def node_selector(self) -> NodeSelector | None:
@@ -47,13 +49,17 @@ class ClusterFile:
         selected = tuple(sorted(names))
         return self if selected == self.selected else replace(self, selected=selected)
 
+    def with_presets(self, presets: Presets) -> ClusterFile:
+        """Return the file with these presets for what it does not set. `section` stays as it was written."""
+        return replace(self, presets=presets)
+
     def with_example_nodes(self) -> ClusterFile:
         """Return the file with three nodes if it has none, for checks and simulations without a cluster."""
         return self.with_nodes(self.selected or ("n1", "n2", "n3"))
 
     @property
     def cluster(self) -> str:
-        """The cluster's name: part of etcd's keys and of labels."""
+        """The cluster's name: part of etcd's keys and of labels. Only a stored file is sure to have one."""
         return self.section.cluster
 
     @property
@@ -67,9 +73,10 @@ class ClusterFile:
 
         The option fencing-timeout is filled in where a level has no timeout of its own.
         """
-        always = [model.NvSet(tuple(one.values.items())) for one in self.section.options if one.rule is None]
+        sets = self.presets.merge_options(self.section)
+        always = [model.NvSet(tuple(one.values.items())) for one in sets if one.rule is None]
         options = Values(rules.values(always, rules.Context(now=0)))
-        fencing = self.section.fencing
+        fencing = self.presets.merge_fencing(self.section)
         return with_timeout(fencing, options.text("fencing-timeout")) if options.is_set("fencing-timeout") else fencing
 
     @property
@@ -79,7 +86,12 @@ class ClusterFile:
 
     def to_cib(self) -> model.Cib:
         """The configuration as the scheduler's model, hamgr's defaults filled in, without recorded state."""
-        return build_cib(self.section, self.agents, self.selected)
+        # Without the preset fence devices, which would become resources that a Helm upgrade adds and removes.
+        merged = {
+            "options": self.presets.merge_options(self.section),
+            "alerts": self.presets.merge_alerts(self.section),
+        }
+        return build_cib(self.section.model_copy(update=merged), self.agents, self.selected)
 
     def to_live_cib(self) -> model.Cib:
         """The configuration as a running cluster schedules it: `bundles` are left out."""
@@ -104,9 +116,11 @@ def load_yaml(
     With None they are taken as they are.
     """
     source = read_yaml(text, filename)
-    if not isinstance(source.value, dict):
-        source.complain((), "a cluster file is a mapping with at least the key cluster")
+    if not isinstance(source.value, dict) or not source.value:
+        source.complain((), "a cluster file is a mapping with at least one key")
         raise ConfigError(source.problems)
+    if source.value.get("cluster", "") is None:
+        source.complain(("cluster",), "write the cluster's name, or remove this key")
     known = dataclasses.replace(_collect(source), agents=agents, fence_levels=fence_levels)
     return ClusterFile(validated(source, ClusterSection, known), agents or {})
 

@@ -50,7 +50,7 @@ class Defaults(Section):
 class ClusterSection(Section):
     """A whole cluster file."""
 
-    cluster: DnsLabel
+    cluster: DnsLabel = ""  # empty: the cluster to which the file is applied
     namespace: DnsLabel = "default"
     options: ClusterOptions = ()
     nodes: Nodes = NodeSelector()

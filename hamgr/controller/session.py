@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 import structlog
 
@@ -16,7 +17,8 @@ from hamgr.cluster.fence_targets import all_claims
 from hamgr.cluster.footprint import footprint_of
 from hamgr.cluster.membership import UP, MembershipState
 from hamgr.cluster.state import STATE, TEMPLATES
-from hamgr.clusterfile.load import ConfigError, load_yaml
+from hamgr.clusterfile.build.alerts import built_alert
+from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
 from hamgr.controller.apart import Apart
 from hamgr.controller.assembly import Past, assemble, make_fences
 from hamgr.controller.background import Background
@@ -46,6 +48,7 @@ from hamgr.controller.set_guard.watch import SetWatch
 from hamgr.controller.settings import ControllerSettings
 from hamgr.controller.stamping import Stamped
 from hamgr.controller.standby.parking import Parking
+from hamgr.controller.status import protection_alerts
 from hamgr.controller.status.activity import ActivityPublisher
 from hamgr.controller.status.checkup import Checkup
 from hamgr.controller.status.outlook import Outlook
@@ -175,6 +178,13 @@ class LeaderSession:
             extend=self._protection.prepare_status if self._protection else None,
             checkup=self._checkup,
         )
+        if deps.alerts is not None:
+            notified = StoredRecord(store, leadership, protection_alerts.KEY)
+            self._background.chores.append(
+                protection_alerts.ProtectionAlerts(
+                    deps.alerts, notified, lambda: self._reporter.published if leadership.valid() else None, deps.clock
+                )
+            )
         handlers = RequestHandlers(
             parts,
             self._leader,
@@ -184,6 +194,7 @@ class LeaderSession:
             leadership,
             lambda: self._reporter.lags() or self._checkup.is_pending,
             self._checkup,
+            deps.alerts,
         )
         self._requests = RequestAnswers(
             RequestQueue(store, leadership),
@@ -213,6 +224,8 @@ class LeaderSession:
         self._parts.cluster_state.set_config_owner(self._parts.settings.config_map)
         self._leadership.keep()
         self._configure(snapshots[CONFIG])
+        if self._parts.cluster.file is None and self._deps.alerts is not None:
+            self._deps.alerts.configure(map(built_alert, self._parts.settings.presets.section.alerts))
         self._follow_protected()
         self._leadership.keep()
         disks = () if self._parts.cluster.configuration is None else all_claims(self._parts.cluster.cib())
@@ -254,6 +267,8 @@ class LeaderSession:
             yield Finding("config-map", f"{why}. The previous cluster file stays in effect")
         for text in () if self._deps.alerts is None else self._deps.alerts.troubles():
             yield Finding("alert", text)
+        for problem in chain(*self._parts.settings.presets.problems.values()):
+            yield Finding("preset-invalid", f"a Helm value (or hamgrd's presets.yaml) is invalid: {problem}")
         yield from self._leader.node_monitor.silent_nodes.list_findings()
         yield from self._leader.isolations.list_findings()
         yield from self._guard.report_limit(self._leader.fences.records)
@@ -416,7 +431,7 @@ class LeaderSession:
         is_lost = bool(parts.cluster_state.homes)  # the default file would stop the resources of a deleted one
         if parts.cluster.file is None and not self._has_file and not is_lost:
             text, agents = make_default_text(parts.cluster_name), self._deps.registry.specs()
-            self._leader.configure(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
+            self._put_in_force(load_yaml(text, "the default cluster file", agents, cluster_file_levels()))
             parts.transitions.reschedule("a workload is protected")
 
     def _advance_protection(self) -> None:
@@ -531,8 +546,12 @@ class LeaderSession:
         self._reporter.trouble = ""
         self._reporter.applied(applied)
         self._background.copier.wake()
-        self._leader.configure(file)
+        self._put_in_force(file)
         self._namespaces |= self._parts.cluster.namespaces
+
+    def _put_in_force(self, file: ClusterFile) -> None:
+        file = file.with_presets(self._parts.settings.presets)
+        self._leader.configure(file)
         if self._deps.alerts is not None:
             self._deps.alerts.configure(file.to_live_cib().alerts)
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from hamgr.api.status import REFRESH_S
+from hamgr.clusterfile.presets import Presets
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,3 +38,4 @@ class ControllerSettings:
     power_fence: Mapping[str, str] | None = None  # the parameters of its agent; None: it is off
     account: str = ""  # hamgrd's ServiceAccount, as NAME/UID
     status_refresh_s: float = REFRESH_S
+    presets: Presets = field(default_factory=Presets)  # for what the cluster file does not set

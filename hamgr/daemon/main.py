@@ -19,6 +19,7 @@ from hamgr.api.exits import Exit
 from hamgr.daemon import logs
 from hamgr.daemon.memory import Heap
 from hamgr.daemon.notify import Notifier
+from hamgr.daemon.presets import load_presets
 from hamgr.daemon.selffence.bound import bound_of
 from hamgr.daemon.settings import (
     DEFAULT_PATH,
@@ -75,6 +76,8 @@ def _look_at_files(settings: Settings, base: Path) -> None:
     kubernetes = kube_config(settings, base)
     if settings.kubernetes.enabled and kubernetes.kubeconfig is not None:
         Connection(kubernetes).close()
+    if problems := load_presets(settings, base).problems:
+        raise SettingsError("\n".join(f"invalid preset: {why}" for each in problems.values() for why in each))
 
 
 class _Parser(argparse.ArgumentParser):

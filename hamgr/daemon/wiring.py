@@ -30,6 +30,7 @@ from hamgr.daemon.logs import dropped_lines, lines_since
 from hamgr.daemon.member import Member
 from hamgr.daemon.mounts import MountQuestions, MountReporter
 from hamgr.daemon.notify import Notifier
+from hamgr.daemon.presets import load_presets
 from hamgr.daemon.reach import SQL_ANSWERS, answer_leader, ask_node
 from hamgr.daemon.selffence.bound import Bound, bound_of, guard_options, may_live
 from hamgr.daemon.selffence.client import SelfFence, Sights, stand_down
@@ -184,7 +185,7 @@ def _build(
 
     alerts = AlertSender(settings.cluster, settings.node, alert_directories(settings))
     undo.append(lambda: alerts.close(ALERTS_PATIENCE_S))
-    controller = _controller(settings, store, registry, sight, heartbeats, alerts, measures, notifier, alive)
+    controller = _controller(settings, base, store, registry, sight, heartbeats, alerts, measures, notifier, alive)
     if heartbeats is not None:
         heartbeats.start()
     if sight is not None:
@@ -346,6 +347,7 @@ def _watch_pods(settings: Settings, store: Store, sight: _Sight) -> Sights:
 
 def _controller(
     settings: Settings,
+    base: Path,
     store: Store,
     registry: Registry,
     sight: _Sight | None,
@@ -398,11 +400,11 @@ def _controller(
         on_refused=ignore if measures is None else measures.refused,
         on_round=ignore if measures is None else measures.round_made,
     )
-    return Controller(_controller_settings(settings), deps)
+    return Controller(_controller_settings(settings, base), deps)
 
 
-def _controller_settings(settings: Settings) -> ControllerSettings:
-    times = settings.times
+def _controller_settings(settings: Settings, base: Path) -> ControllerSettings:
+    times, presets = settings.times, load_presets(settings, base)
     return ControllerSettings(
         node=settings.node,
         lease_age_s=seconds(times.lease_age),
@@ -416,7 +418,8 @@ def _controller_settings(settings: Settings) -> ControllerSettings:
         status_refresh_s=seconds(times.status_refresh),
         namespace=settings.kubernetes.namespace,
         config_map=settings.configuration.from_config_map or "",
-        power_fence=settings.power_fence.params if settings.power_fence.enabled else None,
+        power_fence=presets.power_fence,
+        presets=presets,
     )
 
 

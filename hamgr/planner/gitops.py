@@ -40,7 +40,7 @@ def checked(text: str, cluster: str, agents: Mapping[str, AgentSpec]) -> Cluster
         file = load_yaml(text, KEY, agents, cluster_file_levels())
     except ConfigError as error:
         raise Refused("; ".join(map(str, error.problems))) from None
-    if file.cluster != cluster:
+    if file.cluster not in ("", cluster):
         raise Refused(f"it is for cluster '{file.cluster}', this is cluster '{cluster}'")
     if wrong := [*usable_devices(file.fencing)[1], *refused_disks(file.to_cib(), file.agents), *find_unrunnable(file)]:
         raise Refused("; ".join(wrong))

@@ -8,7 +8,7 @@ metadata:
 spec:
   automountServiceAccountToken: false
   priorityClassName: {{ .Values.etcd.priorityClassName | default (include "hamgr.priorityClass" .) }}
-  {{- with .Values.image.pullSecrets }}
+  {{- with include "hamgr.pullSecrets" . | fromJsonArray }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- with .Values.etcd.nodeSelector }}

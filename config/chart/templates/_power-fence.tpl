@@ -9,12 +9,22 @@
 {{- end }}
 {{- end }}
 
-{{/* Manifests, with the cloud role of powerFence on their ServiceAccount. Arguments: the root context, and the text. */}}
+{{/* The value serviceAccount.annotations as JSON, each of them text. */}}
+{{- define "hamgr.accountAnnotations" -}}
+{{- $all := dict }}
+{{- range $key, $value := dig "value" "serviceAccount" "annotations" dict (include "hamgr.checkedValues" . | fromJson) }}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $all $key (include "hamgr.text" $value) }}{{ end }}
+{{- end }}
+{{- toJson $all }}
+{{- end }}
+
+{{/* Manifests, with those annotations and the cloud role of powerFence on their ServiceAccount. Arguments: the root context, and the text. */}}
 {{- define "hamgr.withCloudRole" -}}
 {{- $root := index . 0 }}
 {{- $aws := dict "eks.amazonaws.com/role-arn" $root.Values.powerFence }}
 {{- $tencent := dict "tke.cloud.tencent.com/role-arn" $root.Values.powerFence "tke.cloud.tencent.com/audience" "sts.cloud.tencent.com" }}
-{{- $annotations := get (dict "aws" $aws "tencent" $tencent) (include "hamgr.powerFence" $root) }}
+{{- $annotations := get (dict "aws" $aws "tencent" $tencent) (include "hamgr.powerFence" $root) | default dict }}
+{{- $annotations = merge $annotations (include "hamgr.accountAnnotations" $root | fromJson) }}
 {{- $account := "\nkind: ServiceAccount\nmetadata:\n" }}
 {{- index . 1 | replace $account (ternary $account (printf "%s  annotations: %s\n" $account (toJson $annotations)) (empty $annotations)) }}
 {{- end }}

@@ -34,6 +34,12 @@ spec:
         # A pod gets its cloud role when it is created.
         checksum/power-fence: {{ toString . | sha256sum }}
         {{- end }}
+        {{- with include "hamgr.accountAnnotations" . | fromJson }}
+        checksum/account: {{ toJson . | sha256sum }}
+        {{- end }}
+        {{- with (include "hamgr.presets" . | fromJson).urls }}
+        checksum/alert-urls: {{ toJson . | sha256sum }}
+        {{- end }}
     spec:
       serviceAccountName: hamgrd
       priorityClassName: {{ .Values.priorityClassName | default (include "hamgr.priorityClass" .) }}
@@ -43,7 +49,7 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
       terminationGracePeriodSeconds: 20
-      {{- with .Values.image.pullSecrets }}
+      {{- with include "hamgr.pullSecrets" . | fromJsonArray }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.nodeSelector }}
@@ -81,7 +87,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hamgrd
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ include "hamgr.image" . }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
             - name: HAMGR_NODE
@@ -126,6 +132,9 @@ spec:
             {{- end }}
       volumes:
         {{- include "hamgr.settingsVolume" . | nindent 8 }}
+              {{- range (include "hamgr.presets" . | fromJson).sources }}
+              - {{ toJson . }}
+              {{- end }}
         {{- if not $light }}
         - name: kubelet
           hostPath: {path: /var/lib/kubelet, type: Directory}

@@ -76,7 +76,7 @@ spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      imagePullSecrets: {{ include "hamgr.pullSecrets" . }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -88,7 +88,7 @@ spec:
       tolerations: {{ include "hamgr.isLight" . | empty | ternary (toJson (.Values.etcd.tolerations | default list)) (include "hamgr.namedTolerations" .) }}
       containers:
         - name: release
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ include "hamgr.image" . }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [hamgr, release, --all, --yes]
           env:

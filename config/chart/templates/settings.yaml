@@ -19,6 +19,11 @@
 {{- $params := ternary (dict "credentials_path" "/etc/hamgr-power-fence") dict (eq . "secret") }}
 {{- $_ := set $own "power-fence" (dict "enabled" true "params" $params) }}
 {{- end }}
+{{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
+{{- $settings := mergeOverwrite $own ($values.settings | default dict) }}
+{{- if and (or $values.caSecret $values.alertPrograms) (kindIs "slice" (dig "alerts" "directories" "" $settings)) }}
+{{- $_ := set $settings.alerts "directories" (append $settings.alerts.directories "/etc/hamgr/alerts" | uniq) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -26,4 +31,8 @@ metadata:
   labels: {{- include "hamgr.labels" . | nindent 4 }}
 data:
   hamgrd.yaml: |
-    {{- mergeOverwrite $own (.Values.settings | default dict) | toYaml | nindent 4 }}
+    {{- toYaml $settings | nindent 4 }}
+  {{- with (include "hamgr.presets" . | fromJson).file }}
+  presets.yaml: |
+    {{- toYaml . | nindent 4 }}
+  {{- end }}

@@ -41,12 +41,12 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       restartPolicy: Never
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      imagePullSecrets: {{ include "hamgr.pullSecrets" . }}
       affinity: {{- include "hamgr.nodeAffinity" . | nindent 8 }}
       tolerations: {{ include "hamgr.isLight" . | empty | ternary (toJson (.Values.etcd.tolerations | default list)) (include "hamgr.namedTolerations" .) }}
       containers:
         - name: untaint
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ include "hamgr.image" . }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [hamgr, untaint]
           resources: {{ toJson .Values.resources }}

@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
+from functools import lru_cache
 
 import structlog
 
@@ -19,6 +20,7 @@ from hamgr.cluster.state import STATE, recorded
 from hamgr.cluster.tree import Configured
 from hamgr.clusterfile.agents import AgentSpec
 from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
+from hamgr.clusterfile.naming import add_cluster_name
 from hamgr.controller.signals.kube_events import KubeEvents, Note
 from hamgr.kube.errors import Forbidden, KubeError, NotFound
 from hamgr.kube.gateway import Kube
@@ -59,6 +61,7 @@ class ConfigMapSource:
         self._kube, self._store, self._leadership = kube, store, leadership
         self._agents, self._kube_events, self._on_news = agents, kube_events, on_news
         self._closed = threading.Event()
+        self._add_name = lru_cache(1)(add_cluster_name)  # it parses the text, which seldom changes
         self._refused = _NOTHING  # which text, beside which revision, and when; monotonic seconds
 
     def begin(self) -> None:
@@ -102,7 +105,8 @@ class ConfigMapSource:
     def _judge(self, found: Obj) -> None:
         """Raises Refused, StoreError."""
         text, before = text_in(found), current(self._store)
-        if before is not None and before.text == text:
+        named = self._add_name(text, self._store.config.cluster)
+        if before is not None and before.text == named:
             self.trouble = ""
             return
         number = 0 if before is None else before.number
@@ -113,7 +117,7 @@ class ConfigMapSource:
         if self._store.config.in_kubernetes and (unsupported := find_unsupported(file)):
             raise Refused("; ".join(unsupported))
         require_consent(found, text, stopped_by(file, self._read_snapshot(before)))
-        self._apply(found, text, before)
+        self._apply(found, named, before)
 
     def _read_snapshot(self, revision: Revision | None) -> Snapshot:
         """There may be records without a cluster file, if somebody has deleted that."""

@@ -13,6 +13,7 @@ from typing import Any
 
 import structlog
 
+from hamgr.alerts.sender import AlertSender
 from hamgr.api import requests as api
 from hamgr.api.exits import Exit
 from hamgr.api.names import NOTHING_CONFIGURED, explain_unknown_resource, unknown
@@ -24,12 +25,14 @@ from hamgr.cib.roles import PROMOTED
 from hamgr.cluster.fence_targets import PodTarget, find_pod
 from hamgr.cluster.membership import TEXTS, UP, MembershipState
 from hamgr.cluster.tree import tree
-from hamgr.clusterfile.load import ConfigError, load_yaml
+from hamgr.clusterfile.load import ClusterFile, ConfigError, load_yaml
+from hamgr.clusterfile.naming import add_cluster_name
 from hamgr.controller.disks.inquiry import look
 from hamgr.controller.fencing.local_targets import add_local_resources
 from hamgr.controller.leader import Leader
 from hamgr.controller.parts import Parts
 from hamgr.controller.requests import sets
+from hamgr.controller.requests.alerts import send_test_alert
 from hamgr.controller.requests.debugging import Debugging
 from hamgr.controller.requests.drills import Drills
 from hamgr.controller.requests.forgetting import forget_set
@@ -50,6 +53,7 @@ from hamgr.kube.cache import Cache
 from hamgr.kube.errors import Forbidden, KubeError, Unauthorized, Unavailable
 from hamgr.kube.gateway import Kube
 from hamgr.kube.nodes import OUT_OF_SERVICE
+from hamgr.masking import hide_url_tokens
 from hamgr.planner.node_set import select_nodes
 from hamgr.planner.published import pack_snapshots
 from hamgr.store.leadership import Leadership
@@ -71,7 +75,8 @@ def exit_code_of(error: KubeError) -> int:
 _EMPTY = "cluster: empty"
 
 Reply = (
-    api.Cleaned
+    api.AlertResults
+    | api.Cleaned
     | api.Cleared
     | api.Constrained
     | api.DeviceTest
@@ -105,7 +110,7 @@ class Inquiry:
         return to_value(self._ask())
 
 
-FOLLOWED = (api.CheckSwitchover.kind, api.Debug.kind, api.Probe.kind, api.Trace.kind)
+FOLLOWED = (api.CheckSwitchover.kind, api.Debug.kind, api.Probe.kind, api.SendTestAlert.kind, api.Trace.kind)
 """The kinds of requests whose answer is a `Following`."""
 
 
@@ -132,6 +137,7 @@ class RequestHandlers:
         leadership: Leadership | None = None,
         status_lags: Callable[[], bool] = bool,
         checkup: Checkup | None = None,
+        alerts: AlertSender | None = None,
     ) -> None:
         """status_lags: as `Reporter.lags`."""
         self._parts = parts
@@ -200,6 +206,9 @@ class RequestHandlers:
             api.ListSnapshots: lambda _order, _by: Inquiry(partial(pack_snapshots, leader.recent_snapshots)),
             api.RemoveOverrides: self._orders.remove,
             api.Restart: self._restart,
+            api.SendTestAlert: lambda order, by: Following(
+                lambda _tell: send_test_alert(alerts, parts.settings.presets, order, by)
+            ),
             api.SetAttribute: self._set_attribute,
             api.SetTicket: self._orders.set_ticket,
         }
@@ -216,7 +225,8 @@ class RequestHandlers:
         except api.NotUnderstood as error:
             raise Refusal(str(error), error.code) from None
         if self._cluster.configuration is None and not isinstance(
-            order, api.CheckDisks | api.Diagnose | api.CheckProtection | api.Unprotect | api.ForgetSet
+            order,
+            api.CheckDisks | api.Diagnose | api.CheckProtection | api.Unprotect | api.ForgetSet | api.SendTestAlert,
         ):
             raise Refusal(NOTHING_CONFIGURED, Exit.CONFIG)
         log.info("request", kind=request.kind, body=_shortened(to_value(order)), by=request.by)
@@ -363,11 +373,18 @@ class RequestHandlers:
 
     # --- a file that is not applied yet ------------------------------------------------------------------------------
 
+    def _load_file(self, text: str) -> ClusterFile:
+        """Return the file as it would be in force. Raises ConfigError, UnknownAgent."""
+        load = partial(load_yaml, filename="the file", agents=Registry().specs(), fence_levels=cluster_file_levels())
+        if not (file := load(text)).cluster:
+            file = load(add_cluster_name(text, self._parts.cluster_name))
+        return file.with_presets(self._parts.settings.presets)
+
     def _check_protection(self, order: api.CheckProtection, by: str) -> Inquiry:
         records = self._cluster_state.records
         if self._checkup is None or self._parts.catalog is None:
             raise Refusal("the leader has no Kubernetes connection", Exit.UNAVAILABLE)
-        file = self._cluster.file or load_yaml(_EMPTY, "the file", Registry().specs(), cluster_file_levels())
+        file = self._cluster.file or self._load_file(_EMPTY)
         selected = select_nodes(file, records, self._observations.take_inventory(records.memberships))
         return Inquiry(partial(self._checkup.call_doctor().diagnose_workload, selected, order))
 
@@ -392,7 +409,7 @@ class RequestHandlers:
         def read_and_check() -> Reply:  # reading a large file takes longer than the control loop may wait
             file = None if order.text else applied
             try:
-                file = file or load_yaml(order.text or _EMPTY, "the file", Registry().specs(), cluster_file_levels())
+                file = file or self._load_file(order.text or _EMPTY)
                 file = select_nodes(file, records, inventory)
                 cib = file.to_live_cib()
             except (ConfigError, UnknownAgent) as error:
@@ -606,7 +623,8 @@ class RequestHandlers:
 
 
 def _shortened(body: dict[str, Any]) -> dict[str, Any]:
-    """A request's body for the log: without the most of a whole file in it."""
+    """A request's body for the log: without the most of a whole file in it, or a webhook's token."""
+    body = {name: hide_url_tokens(value) if isinstance(value, str) else value for name, value in body.items()}
     return {
         name: f"{value[:_LOGGED]}..." if isinstance(value, str) and len(value) > _LOGGED else value
         for name, value in body.items()

@@ -145,6 +145,11 @@ class Reporter:
         self._misused_units = Memo[list[str]]()
         self.unusable: list[str] = []  # sentences about keys in etcd that count as absent
 
+    @property
+    def published(self) -> StatusDoc | None:
+        """The last document that the store has taken. From any thread."""
+        return self._published
+
     def applied(self, document: Mapping[str, Any]) -> None:
         """Remember who applied the configuration in force, and when."""
         self._applied = document
@@ -306,6 +311,7 @@ class Reporter:
             members=len(self._configured_members()),
             updated_at=time_text(self._now()),
             refresh_s=round(self._parts.settings.status_refresh_s),
+            presets=self._parts.settings.presets.publish(),
             changed_at=str(self._applied.get("applied_at", "")),
             changed_by=str(self._applied.get("applied_by", "")),
             revision=number if type(number := self._applied.get("revision")) is int else 0,

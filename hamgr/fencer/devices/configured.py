@@ -24,7 +24,10 @@ def make_devices(config: FencingConfig, kube: Kube, namespace: str, programs: Pr
 
     def read_more(source: str) -> Mapping[str, str]:
         kind, _, name = source.partition("/")
-        return _secret(kube, namespace, name) if kind == "secret" else _file(source.removeprefix("file:"), programs)
+        if kind != "secret":
+            return _file(source.removeprefix("file:"), programs)
+        own_namespace, _, name = name.rpartition("/")  # only a preset device has one
+        return _secret(kube, own_namespace or namespace, name)
 
     def make(device: DeviceConfig) -> Device:
         if config.has_power_fence and device.name == POWER_DEVICE:

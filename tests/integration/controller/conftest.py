@@ -19,6 +19,7 @@ from hamgr_agents.dummy import DummyAgent
 from hamgr.alerts.sender import AlertSender
 from hamgr.api.events import Event
 from hamgr.api.status import ResourceStatus, StatusDoc
+from hamgr.clusterfile.presets import Presets
 from hamgr.controller.deps import ControllerDeps
 from hamgr.controller.loop import Controller
 from hamgr.controller.settings import ControllerSettings
@@ -227,7 +228,7 @@ class Running:
             listeners=site.listeners,
         )
         times = {"settle_s": site.settle_s, "join_wait_s": site.join_wait_s}
-        settings = ControllerSettings(node, **times, config_map=site.config_map)
+        settings = ControllerSettings(node, **times, config_map=site.config_map, presets=site.presets)
         self.controller = Controller(settings, deps)
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self.controller.run, args=(self._stop,), name=f"controller {node}")
@@ -272,6 +273,7 @@ class Site:
         self.session = FenceOffice(self.agent)
         self.alerts: AlertSender | None = None  # of all leaders; to be set before they start
         self.kube: Kube | None = None  # as well
+        self.presets = Presets()  # as well
         self.config_map = ""  # that the cluster file is taken from
         self.listeners: tuple[Callable[[Event], None], ...] = ()  # as well
         self._leases: dict[str, int] = {}

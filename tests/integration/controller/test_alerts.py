@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -10,6 +13,7 @@ from fixtures.waiting import wait_until
 
 from hamgr.alerts.directories import Directories
 from hamgr.alerts.sender import AlertSender
+from hamgr.clusterfile.preset_reader import read_presets
 from hamgr.daemon.measures import Measures
 
 pytestmark = pytest.mark.etcd
@@ -57,3 +61,33 @@ def test_a_failover_and_what_it_consists_of_is_measured(site) -> None:
     assert measures.registry.get_sample_value("hamgr_fences_total", fences) == 1
     starts = {"task": "start", "agent": "dummy"}
     assert measures.registry.get_sample_value("hamgr_operation_duration_seconds_count", starts) == 2
+
+
+def run_hamgr(site, *arguments: str, stdin: str = "") -> tuple[int, str]:
+    environment = os.environ | {"HAMGR_ETCD_ENDPOINTS": site.store_config.endpoints[0], "HAMGR_CLUSTER": "t"}
+    command = [Path(sys.executable).with_name("hamgr"), *arguments]
+    done = subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, check=False)
+    return done.returncode, " ".join((done.stdout + done.stderr).split())
+
+
+def test_preset_alerts_can_be_tested_without_a_cluster_file_until_one_overrides_them(site, tmp_path: Path) -> None:
+    (tmp_path / "tell").write_text('#!/bin/sh\n[ "$CRM_alert_recipient" = ann ]\n')
+    (tmp_path / "tell").chmod(0o755)
+    site.alerts = AlertSender("t", "n1", Directories((tmp_path,)))
+    site.presets = read_presets(
+        "{fencing: {wait: soon, max-fences: 7}, alerts: [{id: a, path: tell, recipients: [ann, 'https://b/T0KEN']}]}"
+    )
+    site.join("n1")
+    site.start("n1")
+    wait_until(lambda: "preset-invalid" in [each.code for each in site.status().findings])
+    expected = f"a to ann: delivered a to https://b: failed: {tmp_path}/tell ended with 1"
+    assert run_hamgr(site, "alert", "test") == (1, expected)
+    assert "alerts.a Helm values" in run_hamgr(site, "config", "effective")[1]
+
+    text = "alerts: [{id: a, path: tell, recipients: [ann, {value: bob, meta: {enabled: false}}]}]\n"
+    assert "applied as revision 1" in run_hamgr(site, "apply", "-f", "-", stdin=text)[1]
+    assert site.store.get("config").value["text"] == f'cluster: "t"\n{text}'
+    assert run_hamgr(site, "alert", "test", "a") == (0, "a to ann: delivered a to bob: disabled")
+    _, shown = run_hamgr(site, "config", "effective")
+    assert "alerts.a cluster file" in shown
+    assert "fencing.max-fences Helm values 7" in shown

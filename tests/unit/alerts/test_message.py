@@ -170,3 +170,9 @@ def test_a_webhooks_body_is_json() -> None:
         "sender": "n2",
         "sequence": 3,
     }
+
+
+def test_a_rebooted_node_is_reported_as_back_before_its_hamgrd_runs() -> None:
+    message = message_of(event("node", before="fenced", now="kubelet"))
+    assert message is not None
+    assert (message.event.text, message.facts["desc"]) == (f"node {message.event.node} is back", "member")

@@ -259,9 +259,10 @@ def test_the_example_is_valid_and_short_when_dumped():
 # --- mistakes ----------------------------------------------------------------------------------------------------
 
 MISTAKES = [
-    ("", "shop.yaml:1:1: a cluster file is a mapping with at least the key cluster"),
-    ("- a\n", "shop.yaml:1:1: a cluster file is a mapping with at least the key cluster"),
-    ("nodes: [n1]\n", "shop.yaml:1:1: the key 'cluster' is missing"),
+    ("", "shop.yaml:1:1: a cluster file is a mapping with at least one key"),
+    ("- a\n", "shop.yaml:1:1: a cluster file is a mapping with at least one key"),
+    ("{}", "shop.yaml:1:1: a cluster file is a mapping with at least one key"),
+    ("cluster:\n", "shop.yaml:1:9: cluster: write the cluster's name, or remove this key"),
     ("cluster: c\nnodes: []\n", "shop.yaml:2:8: nodes: at least one entry is needed"),
     ("cluster: C!\nnodes: [n1]\n", "shop.yaml:1:10: cluster: 'C!' must be lower-case letters"),
     (

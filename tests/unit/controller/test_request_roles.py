@@ -57,6 +57,6 @@ def test_a_file_to_look_at_is_read_beside_the_control_loop(is_first: bool) -> No
     )
     answer = handlers.carry_out(Request("1", "check-disks", {"text": "no: file"}, "root@n2", 0.0))
     assert isinstance(answer, Inquiry)
-    with pytest.raises(Refusal, match=r"cannot use the file: the file:1:1: the key 'cluster' is missing") as refused:
+    with pytest.raises(Refusal, match=r"cannot use the file: the file:1:1: no: there is no such key") as refused:
         answer()
     assert refused.value.code == 78

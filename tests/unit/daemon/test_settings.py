@@ -224,7 +224,7 @@ def built(tmp_path: Path, changed: dict[str, object]) -> list[object]:
     return [
         store_config(settings, tmp_path),
         kube_config(settings, tmp_path),
-        wiring._controller_settings(settings),
+        wiring._controller_settings(settings, tmp_path),
         bound_of(settings),
         guard_options(settings, tmp_path, "boot"),
         fence_programs(settings),
@@ -252,9 +252,9 @@ def test_every_setting_reaches_something(tmp_path: Path, key: str) -> None:
     assert built(tmp_path, {**extra, key: OTHERS.get(key, "7s")}) != before
 
 
-def test_the_controllers_defaults_are_the_daemons() -> None:
+def test_the_controllers_defaults_are_the_daemons(tmp_path: Path) -> None:
     settings = Settings.model_validate({"cluster": "c", "node": "n", "etcd": {"endpoints": ["http://e"]}})
-    assert wiring._controller_settings(settings) == ControllerSettings("n")
+    assert wiring._controller_settings(settings, tmp_path) == ControllerSettings("n")
 
 
 def test_every_setting_is_explained() -> None:

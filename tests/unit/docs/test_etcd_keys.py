@@ -15,6 +15,7 @@ WHOLE_KEYS = {
     "heartbeat-key",
     "kubernetes",
     "leader",
+    "notified",
     "protected",
     "reached",
     "status",

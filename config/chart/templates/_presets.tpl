@@ -1,0 +1,86 @@
+{{/*
+What the values fencing, options and alerts become, as JSON:
+  file     hamgrd's presets.yaml
+  urls     the webhooks' URLs by alert, which go into a Secret because they hold tokens
+  sources  what to mount in /etc/hamgr. All is optional: without it hamgrd still starts, and its status names the alert
+  secrets  the Secrets of fence devices, which hamgrd reads through the API
+*/}}
+{{- define "hamgr.presets" -}}
+{{- $values := (include "hamgr.checkedValues" . | fromJson).value }}
+{{- $fencing := $values.fencing | default dict }}
+{{- $options := $values.options | default dict }}
+{{- with $fencing.timeout }}
+  {{- if hasKey $options "fencing-timeout" }}{{ fail "fencing.timeout and options.fencing-timeout mean the same: remove one" }}{{ end }}
+  {{- $_ := set $options "fencing-timeout" . }}
+{{- end }}
+{{- include "hamgr.checkIds" (list "alerts" $values.alerts) }}
+{{- include "hamgr.checkIds" (list "fencing.devices" $fencing.devices) }}
+{{- include "hamgr.checkLevels" (list . $fencing) }}
+
+{{- $secrets := list }}
+{{- range $fencing.devices }}
+  {{- if kindIs "bool" .action }}{{ $_ := set . "action" "off" }}{{ end }}
+  {{- $source := get . "params-from" }}
+  {{- if hasPrefix "secret/" $source }}{{ $secrets = append $secrets (trimPrefix "secret/" $source) }}{{ end }}
+{{- end }}
+
+{{- $urls := dict }}
+{{- $sources := list }}
+{{- range $values.alerts }}
+  {{- $id := toString .id }}
+  {{- $program := toString (.path | default "") }}
+  {{- if and .webhook $program }}{{ fail (printf "alert %s has both webhook and path: remove one" $id) }}{{ end }}
+  {{- if regexMatch "^[a-z0-9]+://[^/]" (.webhook | default "") }}
+    {{- $_ := set $urls $id .webhook }}
+    {{- $_ := set . "webhook" (printf "secret/%s-alert-urls/%s" $.Release.Name $id) }}
+  {{- end }}
+  {{- if hasPrefix "secret/" (.webhook | default "") }}
+    {{- $parts := split "/" .webhook }}
+    {{- $key := $parts._2 | default "url" }}
+    {{- $item := dict "key" $key "path" (printf "secrets/%s/%s" $parts._1 $key) }}
+    {{- $sources = append $sources (dict "secret" (dict "name" $parts._1 "optional" true "items" (list $item))) }}
+  {{- else if and $values.alertPrograms $program (not (hasPrefix "/" $program)) }}
+    {{- $item := dict "key" $program "path" (printf "alerts/%s" $program) "mode" 0550 }}
+    {{- $sources = append $sources (dict "configMap" (dict "name" (toString $values.alertPrograms) "optional" true "items" (list $item))) }}
+  {{- end }}
+{{- end }}
+{{- with $values.caSecret }}
+  {{- $item := dict "key" "ca.crt" "path" "alerts/ca.crt" }}
+  {{- $sources = append $sources (dict "secret" (dict "name" (toString .) "optional" true "items" (list $item))) }}
+{{- end }}
+
+{{- $file := dict }}
+{{- range $key, $value := dict "options" $options "fencing" (omit $fencing "timeout") "alerts" $values.alerts }}
+  {{- if $value }}{{ $_ := set $file $key $value }}{{ end }}
+{{- end }}
+{{- dict "file" $file "urls" $urls "sources" (uniq $sources) "secrets" (uniq $secrets) | toJson }}
+{{- end }}
+
+{{/* Fails if two entries have one id. Arguments: the value's name, and its entries. */}}
+{{- define "hamgr.checkIds" -}}
+{{- $ids := list }}
+{{- range last . }}
+  {{- if has .id $ids }}{{ fail (printf "%s has two entries with the id %v" (first $) .id) }}{{ end }}
+  {{- $ids = append $ids .id }}
+{{- end }}
+{{- end }}
+
+{{/* Fails for a fencing level or device that does not exist. Arguments: the root context, and the value fencing. */}}
+{{- define "hamgr.checkLevels" -}}
+{{- $fencing := last . }}
+{{- $devices := list }}
+{{- range $fencing.devices }}{{ $devices = append $devices .id }}{{ end }}
+{{- $known := concat (list "volume" "node" "manual") $devices }}
+{{- if not (include "hamgr.isLight" (first .)) }}{{ $known = append $known "watchdog" }}{{ end }}
+{{- range append ($fencing.topology | default list) $fencing }}
+  {{- range .levels }}
+    {{- $level := kindIs "map" . | ternary . (kindIs "slice" . | ternary (dict "level" "node" "devices" .) (dict "level" .)) }}
+    {{- if not (has $level.level $known) }}
+      {{- fail (printf "fencing has no level %s: choose from %s" (toJson $level.level) (join ", " $known)) }}
+    {{- end }}
+    {{- range $level.devices }}
+      {{- if not (has . $devices) }}{{ fail (printf "a fencing level names the device %v, which is not in fencing.devices" .) }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

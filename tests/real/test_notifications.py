@@ -1,0 +1,90 @@
+"""A user with one values file and no cluster file hears of a crash, of lost protection, and of their end."""
+
+import json
+
+import pytest
+from fixtures.chat_server import ChatServer
+from fixtures.protected_cluster import ProtectedCluster
+from fixtures.real_cluster import SYSTEM
+from fixtures.waiting import wait_until
+from hamgr_sandbox.plain_workloads import make_deployment
+
+pytestmark = [pytest.mark.long(reason="reboots a node, and waits 10 s for each notification"), pytest.mark.timeout(600)]
+
+
+@pytest.fixture
+def site(tmp_path):
+    cluster = ProtectedCluster(tmp_path / "sandbox", "light", nodes=2)
+    try:
+        cluster.sandbox.up()
+        with ChatServer(tmp_path, cluster.sandbox.record.plan.host) as server:
+            install(cluster, server, tmp_path / "values.yaml")
+            yield cluster, server
+    finally:
+        cluster.down()
+
+
+def install(cluster, server, file):
+    cluster.kubectl("create", SYSTEM, "secret", "generic", "ca", f"--from-file={server.ca}")
+    cluster.kubectl("create", SYSTEM, "secret", "generic", "chat", f"--from-literal=url=jsons://{server.address}/chat")
+    cluster.kubectl("create", SYSTEM, "configmap", "programs", "--from-literal=log.sh=#!/bin/sh\nexit 0\n")
+    alerts = [
+        {"id": "hook", "webhook": f"https://{server.address}/T0KEN"},
+        {"id": "chat", "webhook": "secret/chat"},
+        {"id": "log", "path": "log.sh"},
+        {"id": "absent", "webhook": "secret/absent"},
+    ]
+    values = {"alerts": alerts, "caSecret": "ca", "alertPrograms": "programs", "fencing": {"timeout": "150s"}}
+    file.write_text(json.dumps(values))
+    cluster.install("--set=profile=light,protectOnly=true", f"--values={file}")
+    cluster.await_hamgr()
+
+
+def await_message(server, words):
+    """Wait until the plain webhook and the chat both have it, and forget what they have."""
+    wait_until(lambda: len({to for to, body in server.posted if words in str(body)}) == 2, 70, lambda: server.posted)
+    print(*(body["message"] for to, body in server.posted if to == "/chat"), sep="\n")
+    server.posted.clear()
+
+
+def read_effective(cluster):
+    rows = json.loads(cluster.run_plugin("config", "effective", "-o", "json"))
+    return {each["name"]: (each["value"], each["origin"]) for each in rows}
+
+
+def test_values_alone_notify_of_a_dead_leader_a_lost_label_and_each_all_clear(site, tmp_path):
+    cluster, server = site
+    results = cluster.run_plugin("alert", "test", check=False)
+    assert results.startswith("hook: delivered\nchat: delivered\nlog: delivered\nabsent: failed: the Secret absent")
+    assert read_effective(cluster)["options.fencing-timeout"] == ("150s", "Helm values")
+
+    leader = cluster.status().leader
+    (other,) = set(cluster.sandbox.node_names) - {leader}
+    cluster.kubectl("cordon", other)
+    cluster.apply(make_deployment("shop"))
+    cluster.find_user("data-shop")
+    cluster.kubectl("uncordon", other)
+    cluster.run_plugin("protect", "deployment/shop", "--yes")
+    assert cluster.status().leader == leader
+    cluster.sandbox.crash(leader)
+    await_message(server, f"has failed over from {leader} to {other}")
+    await_message(server, "shop cannot fail over")
+    cluster.sandbox.start(leader)
+    await_message(server, "All clear")
+    cluster.kubectl("label", "deployment/shop", "hamgr.io/protect-")
+    await_message(server, "has lost the label")
+    logs = cluster.kubectl("logs", SYSTEM, "--selector=app.kubernetes.io/component=hamgrd", "--tail=-1")
+    assert "T0KEN" not in logs + str(cluster.status()) + cluster.run_plugin("events")
+
+    (file := tmp_path / "cluster.yaml").write_text("options: {fencing-timeout: 90s}\n")
+    cluster.run_plugin("apply", "-f", str(file))
+    stored = cluster.run_plugin("config", "show")
+    cluster.install("--reuse-values", "--set=fencing.wait=7s", "--wait")
+    cluster.until(lambda: "7s" in str(cluster.status().presets))
+    found = read_effective(cluster)
+    assert (found["options.fencing-timeout"], found["fencing.wait"]) == (("90s", "cluster file"), ("7s", "Helm values"))
+    cluster.helm("rollback", SYSTEM, "hamgr", "1", "--wait")
+    cluster.kubectl("label", "deployment/shop", "hamgr.io/protect=true")
+    await_message(server, "All clear")
+    cluster.until(lambda: "7s" not in str(cluster.status().presets))
+    assert cluster.run_plugin("config", "show") == stored
