@@ -156,8 +156,9 @@ def open_secrets(fencing: Fencing) -> list[str]:
         for device in fencing.devices
     }
     return [
-        f"fence device {device}: {', '.join(names)} in the cluster file is visible to everyone who can read that "
-        "file: keep it in a Secret or a file owned by root (params-from: secret/NAME, or file:/etc/hamgr/NAME)"
+        f"fence device {device}: {', '.join(names)} in its params is visible to everyone who can read the cluster "
+        "file or the Helm values: keep it in a Secret or a file owned by root (params-from: secret/NAME, or "
+        "file:/etc/hamgr/NAME)"
         for device, names in found.items()
         if names
     ]

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from hamgr.masking import Mask, ReadSecrets, secrets_in
+from hamgr.masking import Mask, ReadSecrets, hide_url_tokens, secrets_in
 
 SECRET = 'Hunter2/"x"'
 
@@ -89,3 +89,8 @@ def test_the_values_of_read_secrets_are_known_also_those_before_a_change():
 
 def _base64(text):
     return base64.b64encode(text.encode()).decode()
+
+
+def test_a_url_is_shown_without_anything_that_may_be_a_token() -> None:
+    text = "https://u:T0K@a.example:8443/T0K http://[::1]?key=T0K https://u:T0K/EN@a.example slack://T0K/EN"
+    assert hide_url_tokens(text) == "https://a.example:8443 http://[::1] https://*** slack://***"

@@ -147,3 +147,12 @@ def test_what_was_changed_beside_it_is_changed_back(gitops: GitOps) -> None:
     gitops.store.compare_and_put("config", Revision(2, WITH_MORE, "root@n1").document(), gitops.in_force().mod_revision)
     gitops.source.look()
     assert (gitops.in_force().number, gitops.in_force().text) == (3, FILE)
+
+
+def test_a_file_without_a_name_is_applied_once_and_allowed_by_its_own_fingerprint(gitops: GitOps) -> None:
+    gitops.create(FILE)
+    gitops.everything_runs()
+    text = WITHOUT_WEB.replace("cluster: test\n", "").lstrip()
+    gitops.push(text, **{ANNOTATION: fingerprint(text)})
+    gitops.source.look()
+    assert (gitops.in_force().number, gitops.in_force().text) == (2, f'cluster: "test"\n{text}')

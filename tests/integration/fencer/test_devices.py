@@ -128,6 +128,11 @@ def test_parameters_from_a_secret(world: World, pdu: Path) -> None:
         switch.state("n1")
 
 
+def test_a_preset_device_looks_for_its_secret_in_hamgrs_namespace(world: World, pdu: Path) -> None:
+    with pytest.raises(DeviceError, match="Secret hamgr-system/pdu"):
+        agent(device(pdu, params_from="secret/hamgr-system/pdu"), world.kube).state("n1")
+
+
 def test_devices_are_monitored(world: World, pdu: Path) -> None:
     broken = device(pdu, name="broken", agent="fence_missing")
     config = FencingConfig(devices={"pdu": device(pdu), "broken": broken, "ccm": DeviceConfig("ccm", "cloud")})

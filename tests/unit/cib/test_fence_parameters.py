@@ -59,7 +59,7 @@ def test_what_only_says_where_the_device_is_may_be_said(name):
 def test_a_password_in_the_file_is_a_warning():
     (told,) = open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9, passwd: x, snmp_priv_passwd: y}").fencing)
     assert told.startswith(
-        "fence device d: passwd, snmp_priv_passwd in the cluster file is visible to everyone who can read that file"
+        "fence device d: passwd, snmp_priv_passwd in its params is visible to everyone who can read the cluster file"
     )
     assert open_secrets(read("agent: fence_apc, params: {ip: 10.0.0.9}, params-from: secret/d").fencing) == []
 
