@@ -40,9 +40,13 @@ def install(cluster, server, file):
     cluster.await_hamgr()
 
 
-def await_message(server, words):
-    """Wait until the plain webhook and the chat both have it, and forget what they have."""
-    wait_until(lambda: len({to for to, body in server.posted if words in str(body)}) == 2, 70, lambda: server.posted)
+def await_message(server, *texts):
+    """Wait until the plain webhook and the chat both have these texts, and forget what they have."""
+
+    def count_arrivals():
+        return len({(to, text) for to, body in server.posted for text in texts if text in str(body)})
+
+    wait_until(lambda: count_arrivals() == 2 * len(texts), 90, lambda: server.posted)
     print(*(body["message"] for to, body in server.posted if to == "/chat"), sep="\n")
     server.posted.clear()
 
@@ -67,8 +71,7 @@ def test_values_alone_notify_of_a_dead_leader_a_lost_label_and_each_all_clear(si
     cluster.run_plugin("protect", "deployment/shop", "--yes")
     assert cluster.status().leader == leader
     cluster.sandbox.crash(leader)
-    await_message(server, f"has failed over from {leader} to {other}")
-    await_message(server, "shop cannot fail over")
+    await_message(server, f"has failed over from {leader} to {other}", "shop cannot fail over")
     cluster.sandbox.start(leader)
     await_message(server, "All clear")
     cluster.kubectl("label", "deployment/shop", "hamgr.io/protect-")
